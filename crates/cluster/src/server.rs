@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use net::{Channel, Duplex, increment_counter, read_counter};
+use net::{BoxFuture, Channel, Duplex, increment_counter, read_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest, Operation};
 use service::route::{NodeDescription, PeerRecord, RouteError};
@@ -90,7 +90,13 @@ impl PeerServer {
 
     /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes or times out. Requests
     /// that are still running are then dropped.
-    pub async fn serve(&self, channel: Channel, duplex: Duplex, from: SocketAddr) {
+    pub fn serve(&self, channel: Channel, duplex: Duplex, from: SocketAddr) -> BoxFuture<'_, ()> {
+        // Box the future so that its code is compiled in this crate. An unboxed future would be compiled in the crate
+        // that awaits it, `quorlited`, which is built with fewer optimizations.
+        Box::pin(self.serve_connection(channel, duplex, from))
+    }
+
+    async fn serve_connection(&self, channel: Channel, duplex: Duplex, from: SocketAddr) {
         let Duplex { tx, mut rx } = duplex;
         let connection = Connection {
             is_unauthenticated: channel == Channel::Admission,

@@ -116,7 +116,13 @@ impl HttpListener {
 
     /// Serves connections until `stop` fires, and then waits for the requests in progress to finish. Dropping the
     /// future aborts the remaining connections.
-    pub async fn serve(self, state: Arc<ApiState>, mut stop: ShutdownSignal) {
+    pub fn serve(self, state: Arc<ApiState>, stop: ShutdownSignal) -> BoxFuture<'static, ()> {
+        // Box the future so that it is compiled in this crate. Otherwise the future would be compiled in `quorlited`,
+        // which awaits it and is built with fewer optimizations.
+        Box::pin(self.accept_connections(state, stop))
+    }
+
+    async fn accept_connections(self, state: Arc<ApiState>, mut stop: ShutdownSignal) {
         let mut connections = JoinSet::new();
         let mut sampling = pin!(MetricsHistory::sample_periodically(Arc::clone(&state)));
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
