@@ -300,6 +300,18 @@ impl Archiver {
         let Some(time_us) = self.find_first_write_us().await? else {
             return Ok(None);
         };
+        // Restores select the cluster with the latest base backup before the target. The initial base backup is dated
+        // at this cluster's first write. If another cluster archived to this location after that write, restores would
+        // therefore select the other cluster, even though this cluster is now the active one.
+        let (bases, spans) = (
+            self.archive.list_base_backups().await?,
+            self.archive.list_cluster_spans().await?,
+        );
+        let base_times = bases.iter().map(|base| (base.cluster, base.time_us));
+        let mut times = base_times.chain(spans.iter().map(|span| (span.cluster, span.until_us)));
+        if times.any(|(cluster, other_us)| cluster != state.cluster && other_us >= time_us) {
+            return Ok(None);
+        }
         // Upload the base backup last, because it makes this cluster visible to restores. If it were uploaded first, a
         // crash before the segments would leave an empty database as the latest restorable state, even for a cluster
         // that began with `-auto-restore`.

@@ -504,6 +504,21 @@ async fn new_cluster_supersedes_an_earlier_archive_only_after_its_first_write() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn recovery_selects_last_cluster_to_archive_even_if_its_first_write_is_older() {
+    let previous = Fixture::new("").await;
+    let current = Fixture::with_bucket(previous.bucket.clone(), "").await;
+    current.execute_write("CREATE TABLE current(v)").await;
+    previous.execute_write("CREATE TABLE previous(v)").await;
+    previous.start_archiver().stop().await;
+
+    current.execute_write("INSERT INTO current VALUES(1)").await;
+    let archiver = current.start_archiver();
+    current.wait_until_archived().await;
+    archiver.stop().await;
+    current.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn deleted_base_backup_is_replaced() {
     let fixture = Fixture::new("").await;
     fixture.execute_write("CREATE TABLE t(v)").await;
