@@ -283,7 +283,7 @@ pub fn session_pragma_name(statement: &str) -> Option<String> {
     let ([pragma, name, "=" | "(", ..] | [pragma, _, ".", name, "=" | "("]) = words.as_slice() else {
         return None;
     };
-    let name = name.to_ascii_lowercase();
+    let name = unquote(name).to_ascii_lowercase();
     (pragma.eq_ignore_ascii_case("PRAGMA") && SESSION_PRAGMAS.contains(&name.as_str())).then_some(name)
 }
 

@@ -641,7 +641,11 @@ fn show_help(session: &mut Session, _argument: &str) -> Result<(), ClientError> 
     Ok(())
 }
 
-fn exit_shell(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+fn exit_shell(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    // Scripts written for sqlite3 signal failure with `.exit 1`.
+    if !matches!(argument, "" | "0") {
+        session.record_error();
+    }
     session.should_exit = true;
     Ok(())
 }

@@ -60,6 +60,8 @@ pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), ClientEr
     let outer = session.location.take();
     let result = run_statements(session, &mut reader);
     session.location = outer;
+    // The rest of the script did not run, so the exit code must be 1, even if the only cause is a closed stdout.
+    session.is_aborted |= result.is_err() && session.source != InputSource::Terminal;
     result
 }
 

@@ -72,7 +72,7 @@ fn a_prisma_table_rebuild_keeps_parent_and_child_rows() {
 fn a_pragma_does_not_affect_earlier_statements_on_its_line() {
     let node = start_node_with_user_table();
     let script =
-        "PRAGMA foreign_keys=OFF;\nDELETE FROM User; PRAGMA foreign_keys=ON;\nINSERT INTO Post VALUES(7);\n";
+        "PRAGMA \"foreign_keys\"=OFF;\nDELETE FROM User; PRAGMA foreign_keys=ON;\nINSERT INTO Post VALUES(7);\n";
     let (code, _, stderr) = run_script(node.shell_command(&[]), script);
     assert_eq!(
         (code, stderr.as_str()),
@@ -139,6 +139,21 @@ fn continue_on_error_runs_the_rest_and_still_exits_with_1() {
     let expected = "stdin:1: Error: no such table: missing\nstdin:3: Error: UNIQUE constraint failed: User.id\n";
     assert_eq!((code, stderr.as_str()), (1, expected));
     assert_eq!(query_user_ids(&node), "1 2 3");
+}
+
+#[test]
+fn a_script_that_ends_early_exits_with_1() {
+    let node = start_node_with_user_table();
+    assert_eq!(run_script(node.shell_command(&[]), ".exit 1\nDELETE FROM User;\n").0, 1);
+    let read = format!(
+        ".read {}",
+        node.write_file("script.sql", "SELECT 1;\nDELETE FROM User;\n")
+    );
+    let (reader, closed_stdout) = std::io::pipe().unwrap();
+    drop(reader);
+    let status = node.shell_command(&["-e", &read]).stdout(closed_stdout).status();
+    assert_eq!(status.unwrap().code(), Some(1));
+    assert_eq!(query_user_ids(&node), "1 2");
 }
 
 #[test]
