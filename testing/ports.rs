@@ -3,14 +3,15 @@
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// The range lies below the kernel's ephemeral ports, because an outgoing connection could otherwise take a port before
-/// the server binds it. Scripts use the ports above this range.
+/// The first port of the range that tests use. The range lies below the kernel's ephemeral ports, because an outgoing
+/// connection could otherwise take a port before the server binds it. Scripts use the ports above this range.
 const FIRST: u16 = 10_000;
 
 /// Number of ports to choose from.
 const PORTS: u16 = 8192;
 
-/// Returns an unused loopback port that this process has not returned before.
+/// Returns a loopback port that is currently unused. Calls cycle through the range, so this process does not return a
+/// port again until it has tried all the others.
 pub fn free_port() -> u16 {
     static CALLS: AtomicU16 = AtomicU16::new(0);
     // Start at an offset derived from the process ID, to avoid collisions with concurrent test processes.

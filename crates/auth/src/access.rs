@@ -37,13 +37,15 @@ use crate::{Credentials, Permission, Permissions};
 #[cfg(test)]
 mod tests;
 
-/// Delay before invalid credentials are rejected. No other password from the same address is checked during this time.
+/// Delay before a client's invalid credentials are rejected. After a wrong password, other uncached passwords from the
+/// same address are not checked until this delay has elapsed.
 pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum time that a password check waits for earlier checks from the same client address.
 const LOGIN_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Minimum interval between reads of the users file. The file is read only when there are requests.
+/// Minimum interval between reads of the users file. There is no background timer: the file is reread only when the
+/// users are looked up, e.g. to authorize a request.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of concurrent Argon2id computations. Each uses a CPU core and 19 MiB.
@@ -65,8 +67,8 @@ impl AccessControl {
         }
     }
 
-    /// Loads the users file at `path`. `node_user` is the user that this node authenticates as (`-join-as`), or empty.
-    /// Performs blocking I/O.
+    /// Loads the users file at `path`, using blocking I/O. `node_user` is the username with which this node
+    /// authenticates to other nodes (`-join-as`), or an empty string if none is configured.
     pub fn from_file(path: &Path, node_user: &str) -> Result<Self, Error> {
         let key = Key::generate(HMAC_SHA256, &SystemRandom::new());
         let key = key.map_err(|_| unreadable_error(path, RngUnavailable.to_string()))?;
@@ -119,7 +121,7 @@ impl AccessControl {
     /// file then remains active.
     pub fn reload_error(&self) -> Option<Error> {
         let file = self.file.as_ref()?;
-        // Reload the file if `RELOAD_INTERVAL` has elapsed.
+        // Called only for its side effect: it reloads the file if `RELOAD_INTERVAL` has elapsed.
         file.current_users();
         file.with_loaded(|loaded| loaded.error.clone())
     }
@@ -204,7 +206,8 @@ pub enum AccessDenied {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallerIdentity {
     permissions: Permissions,
-    /// Behind an `Arc` to keep the identity small, because it is moved with every request.
+    /// The credentials and the grant, stored in an `Arc` to keep the identity small, because it is moved with every
+    /// request.
     details: Option<Arc<IdentityDetails>>,
 }
 
@@ -285,7 +288,8 @@ impl PendingCaller {
 pub enum Authorization {
     /// The result is already known, and the first poll returns it.
     Decided(Result<CallerIdentity, AccessDenied>),
-    /// A slow check of credentials that were not accepted before.
+    /// The result depends on a slow check, because the caller presented an invalid token or a password that is not
+    /// cached.
     Pending(Pin<Box<dyn Future<Output = Result<CallerIdentity, AccessDenied>> + Send>>),
 }
 
@@ -310,7 +314,8 @@ struct UsersFile {
     last_read_ms: AtomicU64,
     key: Key,
     hash_permits: Semaphore,
-    /// One lock per client address, so that password guessing does not delay other addresses.
+    /// One lock per client address, so that password guessing from one address does not delay logins from other
+    /// addresses.
     login_locks: Mutex<HashMap<Option<IpAddr>, LoginLock>>,
 }
 
@@ -322,7 +327,8 @@ type LoginLock = Arc<tokio::sync::Mutex<()>>;
 struct LoadedUsers {
     users: Arc<Users>,
     node_credentials: Option<Credentials>,
-    /// Hash of the file's content, or of the read error. An unchanged file is not parsed again.
+    /// The hash of the file's content at the last read, or of the error message if that read failed. The file is parsed
+    /// again only when this hash changes.
     digest: Digest,
     /// The error from loading the version that is now on disk, or `None` if that version is the one in use.
     error: Option<Error>,

@@ -79,8 +79,8 @@ impl AuditLog {
         self.write_record(user, client, action, &outcome, 0);
     }
 
-    /// Logs a failed login, subject to rate limiting. `user` is the presented username, or `None` if no such user
-    /// exists.
+    /// Logs a failed login, subject to rate limiting. `user` is the username that the client sent, or `None` if the
+    /// users file has no such user.
     pub fn log_failed_login(&self, user: Option<&str>, client: Option<SocketAddr>) {
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         let second = now_s();

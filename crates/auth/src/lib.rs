@@ -118,7 +118,8 @@ impl Permissions {
     /// All permissions, including any that later releases add.
     pub const ALL: Self = Self(u16::MAX);
 
-    /// Looks up a permission name from the users file. Returns `None` if this release does not know it.
+    /// Returns the set of permissions that `name` denotes in the users file, or `None` if this release does not
+    /// recognize the name.
     pub fn from_name(name: &str) -> Option<Self> {
         PERMISSION_NAMES
             .iter()
@@ -146,7 +147,7 @@ impl Permissions {
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[prost(skip_debug)]
 pub struct Credentials {
-    /// The username, or empty for a token.
+    /// The username, or an empty string for token authentication.
     #[prost(string, tag = "1")]
     pub username: String,
     /// The user's password.

@@ -67,9 +67,9 @@ pub struct Users {
     decoy_hash: Option<String>,
     /// Tokens, keyed by their hash.
     tokens: HashMap<String, Token>,
-    /// Permission names in the file that this release does not know.
+    /// Permission names in the file that this release does not recognize.
     pub unknown_permissions: Vec<String>,
-    /// Fields in the file that this release does not know.
+    /// Field names in the file that this release does not recognize.
     pub unknown_fields: BTreeSet<String>,
     /// Users that have permissions and an empty password.
     pub empty_passwords: Vec<String>,
@@ -114,13 +114,13 @@ impl PartialEq for StoredPassword {
 
 struct Token {
     grant: Grant,
-    /// The last day on which the token is valid, in days since the Unix epoch.
+    /// The last day on which the token is valid, in days since the Unix epoch, or `None` if the token never expires.
     last_day: Option<u64>,
 }
 
 /// The result of the fast credential check, [`Users::look_up`].
 pub enum CredentialLookup {
-    /// The credentials are valid and have this grant.
+    /// The credentials are valid. Contains the access rights that they grant.
     Valid(Grant),
     /// The token is unknown or has expired.
     Invalid,
@@ -163,7 +163,7 @@ impl Users {
         self.public_permissions
     }
 
-    /// Returns whether a user with this name exists.
+    /// Returns whether a user with this name exists. Token entries and the `"*"` entry do not count.
     pub fn contains(&self, name: &str) -> bool {
         self.users.contains_key(name)
     }
@@ -307,17 +307,17 @@ pub enum Error {
     /// The file cannot be read.
     #[error("could not read users file {path}: {cause}")]
     Unreadable {
-        /// The file.
+        /// The path of the users file.
         path: String,
-        /// The cause.
+        /// The underlying error message.
         cause: String,
     },
     /// The file's content is invalid.
     #[error("invalid users file {path}: {what}")]
     Malformed {
-        /// The file.
+        /// The path of the users file.
         path: String,
-        /// The problem and its location.
+        /// A description of the problem, including the affected user or the position in the file where available.
         what: String,
     },
     /// The `-join-as` user has only a password hash, so this node cannot authenticate as that user.
@@ -405,7 +405,7 @@ pub fn find_node_credentials(text: &[u8], name: &str) -> Result<Option<Credentia
     }
 }
 
-/// Parses the list of entries, ignoring any text after it.
+/// Parses the JSON array of entries at the start of `text`, ignoring anything after the array.
 fn parse_entries(text: &[u8]) -> Result<Vec<Entry>, String> {
     let mut lists = serde_json::Deserializer::from_slice(text).into_iter::<Option<Vec<Entry>>>();
     match lists.next() {

@@ -43,7 +43,7 @@ const CONFIG_VERSION_MAX: u64 = 1;
 /// Default request timeout. It is long enough to upload an 8 MiB part at 1 Mbit/s.
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Default target delay between committing an entry and uploading it to the log archive (`delay`).
+/// Default interval between uploads of newly committed entries to the log archive (the `delay` field).
 const DEFAULT_ARCHIVE_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum number of bytes of Raft log that each node retains for the log archive, and therefore how far the archive
@@ -73,7 +73,8 @@ pub struct AutoBackup {
     pub(crate) is_timestamped: bool,
     pub(crate) is_vacuumed: bool,
     pub(crate) retention: Retention,
-    /// Target delay between committing an entry and archiving it, or `None` if log archiving is disabled.
+    /// The interval between uploads of newly committed entries to the log archive, or `None` if log archiving is
+    /// disabled.
     pub(crate) archive_delay: Option<Duration>,
     pub(crate) destination: Arc<Destination>,
 }
@@ -92,7 +93,8 @@ pub struct AutoRestore {
 }
 
 impl AutoBackup {
-    /// Reads an `-auto-backup` file. Checks that a destination directory is writable, but does not contact a bucket.
+    /// Reads an `-auto-backup` file. If the destination is a local directory, checks that it is writable. If it is a
+    /// bucket, does not contact it.
     pub fn read(path: &Path) -> Result<Self, Error> {
         read_config_file(path, with_logged_warnings(path, Self::from_fields))
     }
@@ -251,7 +253,8 @@ impl AnyConfig {
     }
 }
 
-/// Wraps a parser so that it logs warnings about likely mistakes.
+/// Wraps `parse` so that, if it succeeds, a warning is logged for each unknown field or suspicious value in the file at
+/// `path`.
 fn with_logged_warnings<T>(
     path: &Path,
     parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>,
@@ -398,7 +401,7 @@ impl ConfigObject {
         }
     }
 
-    /// Reads a required object.
+    /// Reads the required field `name`, which must be a JSON object.
     pub fn object(&self, name: &str) -> ConfigResult<Self> {
         match self.look_up_field(name) {
             Some(Value::Object(fields)) => Ok(self.nested_object(name, fields)),
@@ -680,7 +683,8 @@ pub(crate) fn load_google_credentials(path: &str) -> ConfigResult<BucketAccess<G
     })
 }
 
-/// Reads a service account key file, and adds the fields that `object_store` requires but rqlite does not.
+/// Reads a service account key file and returns it as JSON. Fields that `object_store` requires but rqlite does not are
+/// set to empty strings if they are missing.
 fn read_service_account(path: &Path) -> ConfigResult<String> {
     let unusable = |reason: String| format!("`credentials_path`: {}: {reason}", path.display());
     let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;

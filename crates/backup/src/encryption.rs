@@ -115,7 +115,8 @@ pub(crate) struct EncryptionKey {
 }
 
 impl EncryptionKey {
-    /// Reads a file of one or more keys. The first key encrypts new backups. Errors never quote the file's contents.
+    /// Reads a file that contains one or more keys. The first key is used to encrypt new backups. Errors never quote
+    /// the file's contents.
     pub fn read_all(path: &str) -> ConfigResult<Vec<Self>> {
         let text = std::fs::read_to_string(path).map_err(|error| format!("`key_file`: {path}: {error}"))?;
         let lines = text.lines().map(str::trim);
@@ -186,8 +187,9 @@ impl EncryptionKey {
                         return Some((Ok(last.into()), None));
                     }
                 }
-                // The last chunk is flagged, and may be empty only if the whole body is empty. We therefore keep up to
-                // one full chunk buffered until we know whether more data follows.
+                // The `age` format marks the last chunk with a flag, and allows that chunk to be empty only if the
+                // whole body is empty. We therefore keep up to one full chunk buffered until we know whether more data
+                // follows.
                 let mut sealed = Vec::new();
                 while encryptor.buffer.len() > CHUNK_BYTES {
                     let plaintext = encryptor.buffer.split_to(CHUNK_BYTES);
@@ -359,7 +361,7 @@ impl Decryptor {
 /// shorter line. The specification requires rejecting any other form.
 struct Header<'h> {
     stanzas: Vec<Stanza<'h>>,
-    /// The text that the MAC covers.
+    /// The part of the header that the MAC authenticates.
     signed: &'h str,
     mac: Vec<u8>,
 }
@@ -427,7 +429,8 @@ fn unwrap_and_verify_header(keys: &[EncryptionKey], header: &[u8]) -> UnwrappedK
                 continue;
             };
             if shared.0 == [0; 32] {
-                // The share is a low-order point, which no legitimate sender generates.
+                // An all-zero shared secret means that the ephemeral public key (`share`) is a low-order point, which
+                // no legitimate sender generates.
                 return UnwrappedKey::Corrupt;
             }
             let wrapping = derive_wrapping_key(&shared, &share, &key.public());
@@ -509,7 +512,7 @@ fn derive_wrapping_key(shared: &MontgomeryPoint, share: &MontgomeryPoint, public
     derive_key(&[share.0, public.0].concat(), shared.as_bytes(), WRAPPING_KEY_LABEL)
 }
 
-/// Returns the all-zero nonce, which is safe for a key that is used only once.
+/// Returns the all-zero nonce. It is safe only with a key that encrypts a single message.
 fn zero_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }

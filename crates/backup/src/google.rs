@@ -42,7 +42,8 @@ pub(crate) struct GoogleBucket {
 }
 
 impl GoogleBucket {
-    /// Creates a client from a configuration; see [`crate::storage::Destination::new`].
+    /// Creates a client from the `sub` object of a configuration file. See [`crate::storage::Destination::new`] for the
+    /// meaning of `timeout`.
     pub fn new(sub: &ConfigObject, timeout: Duration) -> ConfigResult<Self> {
         let bucket = sub.required_string("bucket")?;
         // rqlite's configuration files include `project_id`. We do not need its value, but reading the field prevents
@@ -136,7 +137,8 @@ impl GoogleBucket {
         let mut session = None;
         let result = self.put_parts(path, upload, &mut session).await;
         if let (Err(_), Some(url)) = (&result, session) {
-            // Ignore errors. An abandoned session costs nothing and expires after a week.
+            // Cancel the upload session. Errors are ignored, because an abandoned session costs nothing and expires
+            // after a week.
             self.send_with_retries(Method::DELETE, &url, |request| request)
                 .await
                 .ok();

@@ -60,7 +60,7 @@ pub enum Error {
         what: String,
         /// A one-line description of the cause.
         reason: String,
-        /// Whether the object does not exist.
+        /// True if the operation failed because the bucket or object does not exist.
         is_not_found: bool,
     },
     /// An object cannot be decrypted with the configured keys, or is unexpectedly unencrypted.
@@ -120,7 +120,7 @@ impl Error {
         }
     }
 
-    /// Returns whether the object or file does not exist.
+    /// Returns whether this error means that the object or file does not exist.
     pub(crate) fn is_not_found(&self) -> bool {
         match self {
             Self::Bucket { is_not_found, .. } => *is_not_found,

@@ -51,7 +51,7 @@ const SQLITE_HEADER_PREFIX_BYTES: u64 = 32;
 /// Capacity, in chunks, of the channel between the download and the decompression thread.
 pub(crate) const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 
-/// Bytes of the backup per log entry.
+/// Maximum number of bytes of the backup that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 
 /// Timeout for committing and applying one log entry of a restore. It is long because applying the final entry verifies
@@ -64,8 +64,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum delay between attempts to load a backup or a chunk. The delay starts at [`POLL_INTERVAL`] and doubles.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// The name of the operation in the error message if the downloaded backup cannot be read. The backup is in an
-/// anonymous temporary file, so there is no path to report.
+/// Completes the error message "could not …" when the downloaded backup cannot be read. The backup is in an anonymous
+/// temporary file, so there is no path to report.
 const READ_OPERATION: &str = "read the downloaded backup";
 
 /// A pending restore of a new cluster's initial database.
@@ -78,7 +78,8 @@ pub struct Restore {
 enum InitialDatabase {
     /// A downloaded backup.
     Backup(File),
-    /// A backup that is downloaded into this directory only if it is needed.
+    /// A backup that has not been downloaded yet. Contains the restore configuration and the directory into which to
+    /// download the backup if it is needed.
     Deferred(Box<AutoRestore>, PathBuf),
     /// An empty database, because the download failed and `continue_on_failure` is set. A backup may still exist, so
     /// automatic backups are disabled to avoid overwriting it.
@@ -125,8 +126,8 @@ impl Restore {
             }
             Err(error) => error,
         };
-        // Decryption errors are fatal even with `continue_on_failure`. They prove that a backup exists, which the first
-        // automatic backup of the new, empty database could overwrite.
+        // Decryption errors are fatal even if `continue_on_failure` is set. Such an error proves that a backup exists,
+        // and the first automatic backup of the new, empty database could overwrite that backup.
         if !config.continue_on_failure || matches!(error, Error::Encryption { .. }) {
             return Err(error);
         }
@@ -325,7 +326,7 @@ async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usiz
 async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
     let what = format!("build a database in {}", dir.display());
     let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector()).await?;
-    // The directory and its contents are deleted on drop.
+    // The scratch directory and its contents are deleted when `scratch` is dropped.
     let scratch = tempfile::Builder::new()
         .prefix(SCRATCH_PREFIX)
         .tempdir_in(node.database_dir());

@@ -79,27 +79,28 @@ pub(crate) struct ListedObject {
     /// When the object was stored, in microseconds since the Unix epoch. The time comes from the bucket's clock or, for
     /// a directory, from the clock of the machine that wrote the file.
     pub modified_us: i64,
-    /// The object's name, without its prefix.
+    /// The last segment of the object's path, e.g. `db.sqlite` for `backups/db.sqlite`.
     pub name: String,
 }
 
-/// Metadata stored with a backup, which shows whether the backup is up to date.
+/// Metadata that is stored with a backup and used to determine whether the backup is up to date.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupMetadata {
     /// The index of the last log entry in the backup. rqlite stores the same value.
     pub index: u64,
-    /// Identifies the content; see [`Destination::revision_tag`]. Empty if Quorlite did not create the backup.
+    /// A tag that identifies the backup's content; see [`Destination::revision_tag`]. Empty if Quorlite did not create
+    /// the backup.
     pub revision: String,
 }
 
 /// An object to upload.
 pub(crate) struct ObjectUpload<'p> {
-    /// `None` if the object is not a standalone backup, e.g. a log segment.
+    /// The backup's metadata, or `None` for an object that is not a standalone backup, such as a log segment.
     pub metadata: Option<BackupMetadata>,
     pub body: BodyStream,
     /// Approximate length of the body in bytes, which determines the part size of a multipart upload.
     pub bytes: u64,
-    /// Receives the number of bytes sent so far.
+    /// A progress callback, which is called with the number of bytes sent so far.
     pub progress: &'p (dyn Fn(u64) + Send + Sync),
 }
 
@@ -139,7 +140,8 @@ impl Destination {
         }
     }
 
-    /// Returns which clock sets the modification times of the objects.
+    /// Returns whether the objects' modification times come from the bucket's clock or from the clock of the machine
+    /// that wrote them.
     pub fn clock_source(&self) -> ClockSource {
         match &self.storage {
             Storage::Directory(_) => ClockSource::Machine,
@@ -156,7 +158,7 @@ impl Destination {
         format!("{}{name}", self.prefix)
     }
 
-    /// Returns whether a secret key is available.
+    /// Returns whether any configured key includes the secret key, which is needed for decryption.
     pub fn can_decrypt(&self) -> bool {
         self.keys.iter().any(EncryptionKey::has_secret)
     }
@@ -326,13 +328,14 @@ pub(crate) const PART_BYTES_MIN: u64 = 8 * 1024 * 1024;
 /// while it is being filled.
 const PARTS_IN_FLIGHT_MAX: usize = 2;
 
-/// Maximum number of retries after a transient request failure. A failed backup is retried as a whole later.
+/// Maximum number of retries after a transient request failure. If an upload still fails, the whole backup is attempted
+/// again later.
 pub(crate) const REQUEST_RETRIES_MAX: usize = 3;
 
 /// Timeout for connecting to a bucket.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The object metadata key for the revision.
+/// The object metadata key that stores [`BackupMetadata::revision`].
 pub(crate) const REVISION_METADATA_KEY: &str = "quorlite-revision";
 
 /// A stream of an object's bytes.
@@ -344,7 +347,8 @@ pub(crate) type Download = Pin<Box<dyn Stream<Item = Result<Bytes, StorageError>
     reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
 )]
 fn open_bucket(kind: &str, sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Storage, String, String)> {
-    // This fails only if a provider is already installed, and `ring` is the only provider in the build.
+    // Install `ring` as the TLS crypto provider. This fails only if a provider is already installed, which is harmless
+    // because `ring` is the only provider in the build.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let (storage, path, location) = match kind {
         "gcs" => {
@@ -387,7 +391,8 @@ pub(crate) fn with_default_scheme(endpoint: &str) -> String {
 }
 
 pub(crate) fn invalid_config_message(error: object_store::Error) -> String {
-    // Include the whole chain. The root cause is the actionable part, e.g. missing system CA certificates.
+    // Include the whole chain of source errors, because the root cause shows what to fix, e.g. missing system CA
+    // certificates.
     format!("invalid `sub` configuration: {}", store::error::error_chain(&error))
 }
 
@@ -395,7 +400,7 @@ pub(crate) fn invalid_config_message(error: object_store::Error) -> String {
 /// chosen from an estimate of the backup's size.
 const PARTS_MAX: u64 = 5_000;
 
-/// Time after the start of a download beyond which the download is no longer resumed if it is interrupted.
+/// An interrupted download is resumed only if it started less than this long ago.
 const DOWNLOAD_RESUME_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// The object metadata keys for a backup's last log index and its revision, in that order.
@@ -449,7 +454,7 @@ impl ObjectBucket {
         Ok((bucket, format!("azure://{account}/{container}")))
     }
 
-    /// Like [`Self::open_azure`], for an S3 or S3-compatible bucket.
+    /// Like [`Self::open_azure`], but creates a client for an S3 or S3-compatible bucket.
     pub fn open_s3(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
         let bucket = sub.required_string("bucket")?;
         let (key, secret) = (sub.string("access_key_id")?, sub.string("secret_access_key")?);
@@ -595,7 +600,7 @@ impl ObjectBucket {
             }
             (upload.progress)(sent);
         }
-        // `shutdown` aborts the multipart upload if it fails.
+        // `shutdown` completes the upload. If that fails, it also aborts the multipart upload.
         let finished = writer.shutdown().await;
         finished.map_err(|error| match error.downcast::<object_store::Error>() {
             Ok(error) => StorageError::from(error),

@@ -42,7 +42,8 @@ impl StoppableTask {
     }
 }
 
-/// Number of chunks that a response body is sent in. A slow server pauses before each chunk.
+/// Maximum number of chunks into which a response body is split. After [`TestBucket::slow_down_responses`], the server
+/// pauses before each chunk.
 const RESPONSE_CHUNKS: u32 = 30;
 
 /// A fault to inject into requests.
@@ -81,12 +82,13 @@ struct State {
     /// Incomplete multipart uploads, by upload ID.
     incomplete_uploads: BTreeMap<usize, (Object, BTreeMap<usize, Vec<u8>>)>,
     uploads_started: usize,
-    /// IDs of completed multipart uploads. A client that missed the response may complete an upload again.
+    /// IDs of completed multipart uploads. They are remembered because a client that did not receive the response may
+    /// repeat its request to complete the upload.
     finished: BTreeSet<usize>,
     fault: Option<Fault>,
     /// Whether to reject uploads without a checksum, like a bucket with object lock.
     is_locked: bool,
-    /// The status to return for all requests other than PUT.
+    /// If set, all requests other than PUT fail with this HTTP status.
     read_fault: Option<u16>,
     /// Number of parts of a multipart upload that still succeed before `fault` takes effect.
     parts_before_fault: usize,
@@ -251,7 +253,7 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
                 response.body.len()
             };
             for part in response.body[..sent].chunks(response.body.len() / RESPONSE_CHUNKS as usize + 1) {
-                // Even a zero-length sleep takes a millisecond.
+                // Skip the call if there is no pause, because even a zero-length Tokio sleep can take a millisecond.
                 if !pause.is_zero() {
                     tokio::time::sleep(pause).await;
                 }

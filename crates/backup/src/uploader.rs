@@ -1,7 +1,9 @@
-//! Each backup is stored with a revision that identifies its content and its cluster. After a failover, for example,
-//! the new leader finds the current revision in the bucket and skips the upload ("skipped by ID" in the diagram). A
-//! revision from a different cluster means that this cluster replaces a lost one, or that two clusters share a
-//! destination by mistake.
+//! Takes automatic backups on the leader at a fixed interval, and deletes expired backups.
+//!
+//! Each backup is stored with a revision, which identifies its content and its cluster. After a failover, for example,
+//! the new leader skips the upload if the stored backup already has the current revision (counted in
+//! `num_uploads_skipped_id`). A revision from a different cluster means that this cluster replaces a lost cluster, or
+//! that two clusters share a destination by mistake.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -160,8 +162,8 @@ impl Uploader {
         let foreign = existing.filter(|metadata| !revision.is_same_cluster(&metadata.revision));
         let is_foreign = foreign.is_some();
         match foreign {
-            // This leader has already uploaded a backup in this term. The foreign backup is newer, so the other cluster
-            // must still be running.
+            // This leader has already uploaded a backup in this term, and another cluster has stored a backup since
+            // then. The other cluster must therefore still be running.
             Some(_) if uploaded_in_term => self.report_shared_destination(),
             Some(metadata) if !self.config.is_timestamped => self.preserve_foreign_backup(&metadata).await?,
             Some(_) | None => {}
@@ -171,8 +173,9 @@ impl Uploader {
         match uploaded {
             Ok((name, revision)) => {
                 increment(&uploader.num_uploads_ok);
-                // The other cluster may still be writing to this destination. Do not delete expired backups until the
-                // next backup run has checked whether the other cluster is still active.
+                // If this is the first upload in this term and the previous backup came from another cluster, that
+                // cluster may still be writing to this destination. In that case, do not delete expired backups until
+                // the next backup run has checked whether the other cluster is still active.
                 if uploaded_in_term || !is_foreign {
                     self.remove_expired_backups(&name, &revision).await;
                 }
@@ -187,8 +190,9 @@ impl Uploader {
         }
     }
 
-    /// Returns the metadata of the latest stored backup, from any cluster. `uploaded_in_term` is true if this node has
-    /// already uploaded a backup in the current term.
+    /// Returns the metadata of the latest stored backup, from any cluster, or `None` if there is no backup or its
+    /// metadata cannot be read. `uploaded_in_term` is true if this node has already uploaded a backup in the current
+    /// term, in which case a failed read is neither counted nor logged.
     async fn find_existing_backup(&self, uploaded_in_term: bool) -> Option<BackupMetadata> {
         let error = match self.read_latest_metadata().await {
             Ok(metadata) => return Some(metadata),
@@ -226,8 +230,9 @@ impl Uploader {
         self.foreign_backup_seen = Some(Instant::now());
     }
 
-    /// Returns whether another cluster uses the same destination. At any moment the latest backup may be from either
-    /// cluster, so a detection remains in effect for [`SHARED_DESTINATION_WARNING_DURATION`].
+    /// Returns whether another cluster was found to use the same destination within the last
+    /// [`SHARED_DESTINATION_WARNING_DURATION`]. A single check is not enough, because at any moment the latest backup
+    /// may be from either cluster.
     fn is_destination_shared(&self) -> bool {
         self.foreign_backup_seen
             .is_some_and(|seen| seen.elapsed() < SHARED_DESTINATION_WARNING_DURATION)
@@ -346,7 +351,8 @@ impl Uploader {
     /// revision. If a deletion fails, the next call deletes the remaining backups.
     async fn remove_expired_backups(&mut self, newest: &str, revision: &Revision) {
         let (destination, retention) = (Arc::clone(&self.config.destination), self.config.retention);
-        // In a shared destination, the other cluster's backups would count toward this cluster's retention.
+        // Delete nothing while the destination is shared, because the other cluster's backups would count toward this
+        // cluster's retention limit.
         if !self.config.is_timestamped || self.is_destination_shared() || retention == Retention::default() {
             return;
         }
@@ -364,8 +370,8 @@ impl Uploader {
             if self.foreign_backups.contains(&name) {
                 continue;
             }
-            // A backup without a revision was taken by rqlite. Treat it as this cluster's own, on the assumption that
-            // this cluster was migrated from rqlite.
+            // A backup without a revision is assumed to have been taken by rqlite before this cluster was migrated to
+            // Quorlite, so it is treated as one of this cluster's backups.
             let is_foreign = |metadata: BackupMetadata| {
                 !metadata.revision.is_empty() && !revision.is_same_cluster(&metadata.revision)
             };
@@ -433,8 +439,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The clock that determines the age of a backup.
 ///
 /// The timestamp in a backup's name comes from the leader's clock, which may have been wrong, so ages are based on the
-/// bucket's modification times. A directory has no independent clock, so a gap between two of its backups that is
-/// longer than the retention period is treated as a clock jump and ignored.
+/// objects' modification times instead. A bucket sets these times from its own clock. A directory has no independent
+/// clock, so if the interval between two consecutive backups in a directory is longer than the retention period, it is
+/// treated as a clock jump and does not count toward their ages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClockSource {
     /// The bucket's clock, which is trusted.
@@ -534,7 +541,8 @@ impl Retention {
             .collect()
     }
 
-    /// Like [`Self::select_expired`], for backups in creation order.
+    /// Returns the names of the expired backups in `backups`, which must be in creation order. The last backup never
+    /// expires.
     fn select_expired_in_sequence(&self, backups: &[ListedObject], clock: ClockSource) -> Vec<String> {
         let times_us: Vec<i64> = backups.iter().map(|backup| backup.modified_us).collect();
         let retention_us = self.days.map(days_to_us);

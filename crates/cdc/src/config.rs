@@ -22,8 +22,8 @@ const STDOUT_ENDPOINT: &str = "stdout";
 const DEFAULT_BATCH_GROUPS_MAX: usize = 10;
 const DEFAULT_BATCH_DELAY_MAX: Duration = Duration::from_millis(200);
 const DEFAULT_WATERMARK_INTERVAL: Duration = Duration::from_secs(1);
-/// Lower bound for `high_watermark_interval`. Each time the nodes exchange the high watermark, they also run a
-/// consistency check, so very frequent exchanges would be expensive.
+/// Lower bound for `high_watermark_interval`, the interval at which nodes exchange the log index of the last delivered
+/// entry. Each exchange also runs a consistency check, so very frequent exchanges would be expensive.
 const WATERMARK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 const DEFAULT_TRANSMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -40,7 +40,8 @@ pub struct Config {
     pub row_ids_only: bool,
     /// Selects tables by name; `None` selects all.
     pub table_filter: Option<Regex>,
-    /// Maximum number of change groups per document.
+    /// Maximum number of change groups per document. A change group contains the row changes of one log entry, or part
+    /// of them if the entry is large.
     pub batch_groups_max: usize,
     /// Maximum time to wait for more changes before sending a document.
     pub batch_delay_max: Duration,
@@ -48,7 +49,7 @@ pub struct Config {
     pub watermark_interval: Duration,
     /// Maximum number of delivery attempts before a document is dropped, or `None` for no limit.
     pub attempts_max: Option<u64>,
-    /// Whether to double the delay before each retry.
+    /// Whether the retry delay doubles with each retry.
     pub has_exponential_backoff: bool,
     /// The delay before each retry. With exponential backoff, the first retry waits twice this long.
     pub backoff_min: Duration,
@@ -71,7 +72,7 @@ pub enum CdcEndpoint {
 }
 
 impl CdcEndpoint {
-    /// Returns the endpoint's name with any password redacted.
+    /// Returns `stdout`, or the webhook's URL with any password redacted.
     pub fn name(&self) -> String {
         match self {
             Self::Stdout => STDOUT_ENDPOINT.to_owned(),
@@ -228,7 +229,8 @@ fn build_endpoint(text: &str, tls: TlsSection, timeout: Duration) -> Result<CdcE
     let url = Url::parse(text).ok();
     let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
     let mut url = url.ok_or_else(invalid)?;
-    // The workspace uses ring, which builds without cmake. An error only means that a provider is already installed.
+    // Use `ring` as the TLS crypto provider, because it builds without CMake. An error only means that a provider is
+    // already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let mut builder = Client::builder()
         .no_proxy()
@@ -236,7 +238,7 @@ fn build_endpoint(text: &str, tls: TlsSection, timeout: Duration) -> Result<CdcE
         .timeout(timeout)
         .tls_danger_accept_invalid_certs(tls.insecure_skip_verify);
     if url.scheme() == "http" {
-        // Avoid loading the system's CA certificates, which takes milliseconds.
+        // Plain HTTP needs no CA certificates, so avoid loading the system's certificates, which takes milliseconds.
         builder = builder.tls_certs_only([]);
     } else if !tls.ca_cert_file.as_os_str().is_empty() {
         let pem = read_file(&tls.ca_cert_file)?;

@@ -3,8 +3,9 @@
 //! A document contains *change groups*. Each group holds the row changes of one log entry, or part of them if the entry
 //! is large.
 //!
-//! Only one document is in flight at a time, and it is retried until it is delivered or reaches the attempt limit. The
-//! high watermark, which is the log index of the last delivered entry, advances only after a successful delivery.
+//! Only one document is in flight at a time. It is retried until it is delivered, or is dropped once it reaches the
+//! attempt limit. The high watermark, which is the log index of the last delivered entry, advances when a document has
+//! been delivered, and also past entries that contain no changes to deliver.
 
 use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
@@ -55,8 +56,8 @@ struct Document {
     json: JsonWriter,
     /// Number of change groups in the document.
     groups: usize,
-    /// The log index through which all changes are contained in this document or in earlier documents. The high
-    /// watermark advances to this index once the document is delivered.
+    /// All changes up to and including this log index are in this document or in earlier documents. The high watermark
+    /// advances to this index once the document is delivered.
     complete_through: u64,
     /// When the document must be sent even if it is not full.
     due: Instant,
@@ -172,7 +173,8 @@ impl CdcSender {
                 }
             };
             let is_due = match document.groups {
-                // There is nothing to send, but an empty document still advances the watermark.
+                // There are no changes to send. Return the empty document if the reader has moved past the watermark,
+                // so that the caller advances the watermark.
                 0 => is_caught_up && document.complete_through > self.node.changes().delivered(),
                 _ => !is_caught_up || Instant::now() >= document.due,
             };
@@ -195,7 +197,8 @@ impl CdcSender {
         }
     }
 
-    /// Adds changes until the document is full. Returns true if the reader has caught up.
+    /// Adds changes to `document` until it is full or no more changes are available. Returns true if no more changes
+    /// are available.
     fn fill_document(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
         while document.groups < self.config.batch_groups_max && document.json.out.len() < DOCUMENT_BYTES_TARGET {
             let mut memory = MemoryReservation::default();
@@ -320,8 +323,8 @@ impl CdcSender {
         }
     }
 
-    /// Persists the high watermark if it has changed. Writes are limited to one per [`PERSIST_INTERVAL`] unless `force`
-    /// is set.
+    /// Persists the high watermark if it has changed. Unless `force` is true, it is written at most once per
+    /// [`PERSIST_INTERVAL`].
     fn persist_watermark(&mut self, force: bool) {
         let delivered = self.node.changes().delivered();
         if delivered == self.persisted.1 || !(force || self.persisted.0.elapsed() >= PERSIST_INTERVAL) {

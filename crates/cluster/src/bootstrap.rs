@@ -49,7 +49,8 @@ mod tests {
 /// Timeout for querying another node about whether a bootstrap attempt can still succeed.
 const ATTEMPT_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The bootstrap state of one node: its reservation, and the nodes that announced themselves.
+/// The bootstrap state of one node: its reservation, and the nodes that have announced that they are waiting to
+/// bootstrap a cluster.
 #[derive(Debug)]
 pub struct Bootstrap {
     me: Peer,
@@ -256,7 +257,8 @@ impl Bootstrap {
     /// Evaluates `rule` and, if it returns a new reservation record, persists that record. If this node is reserved for
     /// a conflicting attempt, checks that the attempt can no longer succeed and evaluates `rule` again.
     ///
-    /// `rival` is the coordinator that requests the reservation, or 0 for a join or a single-node cluster.
+    /// `rival` is the incarnation of the coordinator that requests the reservation, or 0 if this node wants to join a
+    /// cluster or form a single-node cluster.
     async fn decide_and_persist<F>(&self, rival: u64, rule: F) -> Result<(), String>
     where
         F: Fn(&BootstrapReservation, Option<&BootstrapAttempt>) -> ReservationDecision,
@@ -300,8 +302,9 @@ impl Bootstrap {
             .release(&coordinator.address, release, ATTEMPT_CHECK_TIMEOUT)
             .await;
         match response {
-            // Another incarnation now has the coordinator's address. The coordinator may have initialized the cluster
-            // before its data directory was replaced, so check the other voters.
+            // A different incarnation responded at the coordinator's address, so the coordinator no longer exists. It
+            // may have initialized the cluster before its data directory was replaced, so check whether any of the
+            // other voters has become a member.
             Ok(response) if response.responder != existing.coordinator => {
                 self.check_other_voters_uninitialized(existing).await
             }
@@ -568,7 +571,8 @@ impl Coordinator {
             self.active = None;
             return Vec::new();
         }
-        // Keep the current attempt while the set is unchanged, so that the reservations collected so far remain valid.
+        // Keep the current attempt while the voter set is unchanged, so that the reservations collected so far remain
+        // valid.
         if self
             .active
             .as_ref()
@@ -633,8 +637,8 @@ impl Coordinator {
 
 /// The reservation of one incarnation, and the rules for changing it.
 ///
-/// This type performs no I/O. Each `decide_*` method returns a [`ReservationDecision`], which specifies what must be
-/// durable before the caller responds.
+/// This type performs no I/O. Each `decide_*` method returns a decision, usually a [`ReservationDecision`], that
+/// specifies what must be durable before the caller responds.
 ///
 /// ```text
 ///            Grant                            Grant, once the old attempt is released
@@ -645,6 +649,7 @@ impl Coordinator {
 /// ```
 ///
 /// Invariants:
+///
 /// * Only the coordinator initializes an attempt, and only while it is itself reserved for that attempt.
 /// * A reservation is replaced only when its attempt can no longer succeed. Either the coordinator has durably
 ///   abandoned the attempt or started a later one, or the coordinator's incarnation is gone and none of the attempt's
@@ -691,7 +696,7 @@ impl BootstrapReservation {
         &self.record
     }
 
-    /// Records that `record` is on disk.
+    /// Makes `record` the current state. Call this method after `record` has been durably written.
     pub fn mark_written(&mut self, record: ReservationRecord) {
         self.record = record;
     }
@@ -829,9 +834,10 @@ impl BootstrapReservation {
         ReservationDecision::Grant(record)
     }
 
-    /// Returns whether this coordinator abandons its attempt in favor of `rival`. The smaller incarnation wins. A
-    /// `rival` of 0, which represents a node that wants to join a cluster or form a single-node cluster, therefore
-    /// beats every coordinator. A coordinator that is already initializing never yields.
+    /// Returns whether this node would abandon the attempt that it coordinates in favor of the coordinator whose
+    /// incarnation is `rival`. The smaller incarnation takes precedence. A `rival` of 0, which represents a node that
+    /// wants to join a cluster or form a single-node cluster, therefore takes precedence over every coordinator. A
+    /// coordinator that is already initializing its cluster never abandons its attempt.
     fn yields_to(&self, rival: u64) -> bool {
         !self.initializing && rival < self.me.0
     }
@@ -882,7 +888,7 @@ pub fn reservation_path(dir: &Path) -> PathBuf {
     dir.join("reservation")
 }
 
-/// Reads the reservation file. A missing file yields an empty record.
+/// Reads the reservation file. Returns an empty record if the file does not exist.
 ///
 /// # Errors
 ///

@@ -3,9 +3,9 @@
 //! The client opens one multiplexed connection per peer on first use. For example, all writes that a follower forwards
 //! share its connection to the leader, and their responses may arrive in any order.
 //!
-//! Invariant: a request that may have been delivered is retried only if repeating it is harmless (D9). This is true of
-//! every request that a node makes on its own behalf. Forwarded operations are sent once, and `service` decides whether
-//! to retry them.
+//! A request that may have been delivered is retried only if repeating it is harmless (invariant D9). Every request
+//! that a node makes on its own behalf is harmless to repeat. Forwarded operations are sent once, and the `service`
+//! crate decides whether to retry them.
 
 use std::collections::HashMap;
 use std::io;
@@ -54,8 +54,8 @@ struct Inner {
     access: Arc<AccessControl>,
 }
 
-/// The pooled connection to one peer, if there is one. The mutex is held during a dial, so that concurrent requests
-/// share the new connection.
+/// The pooled connection to one peer, if there is one. The mutex is held while a connection is being established, so
+/// that concurrent requests wait for that connection and share it.
 type ConnectionSlot = tokio::sync::Mutex<Option<Arc<MultiplexedConnection>>>;
 
 /// The result of a successful join.
@@ -283,8 +283,8 @@ impl PeerClient {
             }
         };
         let mut call = connection.register_request(id);
-        // Until the frame is queued, a failure means that the request was not sent. After that, the outcome is unknown
-        // (D9).
+        // Until the frame is queued, a failure means that the request was not sent. After that, a failure leaves the
+        // outcome unknown, because the peer may have executed the request (invariant D9).
         match timeout_at(deadline, call.send(frame)).await {
             Ok(true) => {}
             Ok(false) => return (origin, Err(unreachable(connection_broken_error()))),
@@ -418,7 +418,7 @@ impl Peers for PeerClient {
 
     fn connections(&self) -> Vec<(String, usize)> {
         let open = |connection: &ConnectionSlot| {
-            // The slot of a connection that is still being dialed is locked, so that connection is not listed.
+            // `try_lock` fails while a connection is being established, so such a connection is not listed.
             let connection = connection.try_lock().ok()?.clone()?;
             connection.is_open().then(|| connection.pending_count())
         };
@@ -430,7 +430,8 @@ impl Peers for PeerClient {
     }
 }
 
-/// Encodes a forwarded operation as a frame. The operation is moved into the request and back to avoid cloning it.
+/// Encodes a forwarded operation as a frame. To avoid cloning the operation, it is moved out of `forwarded` for
+/// encoding and then moved back.
 fn encode_forwarded_request(id: u64, forwarded: &mut ForwardedRequest) -> Bytes {
     let mut request = PeerRequest {
         version: VERSION,
@@ -535,7 +536,7 @@ struct PendingRequests {
 enum Waiter {
     /// No frame has arrived yet.
     FirstFrame(oneshot::Sender<ResponseStart>),
-    /// The head has arrived, and fragments follow.
+    /// The first frame ([`ResponseHead`]) has arrived, and more fragments follow.
     Fragments(mpsc::Sender<PeerResponseKind>),
 }
 
@@ -576,7 +577,8 @@ impl MultiplexedConnection {
         })
     }
 
-    /// Returns whether the connection accepts new requests, as far as this side knows.
+    /// Returns whether the connection accepts new requests. The peer may already have closed it without this node
+    /// noticing.
     pub fn is_open(&self) -> bool {
         !self.is_stale.load(Ordering::Relaxed) && !self.tx.is_closed() && self.pending.lock().is_some()
     }
@@ -621,8 +623,8 @@ impl PendingCall {
         }
     }
 
-    /// Returns the response as a stream of chunks, starting with the fragment `first`. Consuming the stream sends
-    /// window updates.
+    /// Returns the response as a stream of chunks, starting with the fragment `first`. As the caller consumes the
+    /// stream, flow control window updates are sent to the peer.
     pub fn into_chunks(self, first: Fragment, rest: Option<mpsc::Receiver<PeerResponseKind>>) -> BodyStream {
         let fragments = ChunkReassembler {
             call: self,
@@ -668,7 +670,8 @@ fn send_cancellation(tx: &mpsc::Sender<Bytes>, id: u64) {
         && let Ok(runtime) = Handle::try_current()
     {
         let tx = tx.clone();
-        // If the connection closes first, the peer drops the request anyway.
+        // The queue is full, so send the cancellation from a background task. A send error can be ignored: it means
+        // that the connection has closed, in which case the peer drops the request anyway.
         runtime.spawn(async move { tx.send(cancel).await.ok() });
     }
 }

@@ -149,7 +149,7 @@ pub fn is_single_node(node: &Node) -> bool {
 }
 
 /// Returns a message that explains why a node may not find a leader after its address changed. `former` is the member
-/// that previously used the node's data directory.
+/// that previously used the node's data directory, with its old address.
 pub(crate) fn address_change_reason(former: &Peer) -> String {
     format!(
         "the data directory belonged to {former}, and a leader must admit the node at its new address; if most \
@@ -183,7 +183,7 @@ pub async fn join_through(
     let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
     match client.join(target, request, RPC_TIMEOUT, store_secret).await {
         Ok(joined) => Ok(joined.leader),
-        // The join may have succeeded, so the reservation file must continue to record it.
+        // The join may have succeeded, so leave the `joining` flag set in the reservation file.
         Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
         Err(error) => {
             bootstrap.record_join_failed()?;
@@ -197,8 +197,8 @@ const HTTP_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Checks that none of the addresses serves HTTP. Passing the API address to `-join` is a common mistake.
 ///
-/// An inter-node port closes an HTTP connection without responding. An HTTPS port is detected too, because it responds
-/// with a plain HTTP error.
+/// An inter-node port closes the connection without responding to an HTTP request. An HTTPS port is also detected if it
+/// responds to the unencrypted request with a plain HTTP error.
 ///
 /// # Errors
 ///
@@ -233,9 +233,9 @@ const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
 /// The result of a join request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JoinOutcome {
-    /// The node is a member.
+    /// The joining node is now a member.
     Joined(AddMemberOutcome),
-    /// This node is not the leader. Contains the leader.
+    /// This node is not the leader. Contains the leader, to which the request must be sent instead.
     Redirect(Peer),
     /// No leader is known.
     NoLeader,
@@ -408,7 +408,7 @@ const REMOVE_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Removes this node from its cluster during shutdown (`-raft-cluster-remove-shutdown`). The leader responds only after
-/// the removal is committed, so this node does not need to apply the entry.
+/// the removal is committed, so the function succeeds even if this node never applies the membership change itself.
 ///
 /// # Errors
 ///

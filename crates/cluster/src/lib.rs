@@ -76,7 +76,7 @@ pub struct Formation {
     pub bootstrap: Arc<Bootstrap>,
     /// Sends requests to the other nodes.
     pub client: PeerClient,
-    /// Publishes the reason why this node is still waiting for a cluster.
+    /// The node's service, through which the reason why this node is still waiting for a cluster is reported.
     pub service: Service,
     /// Provides jitter, so that nodes that started together do not retry in lockstep.
     pub random: Arc<dyn Random>,
@@ -260,7 +260,7 @@ pub enum Error {
         coordinator: String,
         /// Why the reservation is still in effect.
         reason: String,
-        /// The reservation file.
+        /// The path of the reservation file.
         path: PathBuf,
     },
     /// An earlier join request may have succeeded, so this node must not form a new cluster. Contains the path of the
@@ -279,7 +279,7 @@ pub enum Error {
     /// A state file, such as the bootstrap reservation file, is corrupt or was written by a newer release.
     #[error("{path} {what}; if no cluster was ever formed with this data directory, delete the file")]
     Corrupt {
-        /// The file.
+        /// The path of the state file.
         path: PathBuf,
         /// What is wrong with the file.
         what: String,
@@ -287,9 +287,9 @@ pub enum Error {
     /// A file operation failed.
     #[error("{what}")]
     Io {
-        /// The operation and the file.
+        /// A description of the failed operation, including the file's path.
         what: String,
-        /// The cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },

@@ -3,20 +3,21 @@
 //! Many requests share one connection. Each request has an ID, which every frame of its response repeats.
 //!
 //! * `Describe`, `Join`, `Notify`, `Reserve` and `Release` each get a single response frame.
-//! * A join takes two requests. The first is unauthenticated, and its response, `Admitted`, contains the cluster
-//!   secret. The node then repeats the request on a connection that is authenticated with that secret.
+//! * A join takes two requests. The first is sent without the cluster secret, and its response, `Admitted`, contains
+//!   that secret. The node then repeats the request on a connection that is authenticated with the secret.
 //! * The response to `Forward` is `Failed`, `NotLeader` or `Head`. A short result fits in the `Head` frame. A long
 //!   result continues in `Fragment` frames, and finishes with `End` or `Aborted`.
 //! * While it receives fragments, the requesting node sends `WindowUpdate` to allow more, or `Cancel` if it does not
 //!   need the rest.
 //!
-//! Long responses use credit-based flow control. For example, the leader streams a large query result as a head
+//! Long responses use credit-based flow control. For example, the leader streams a large query result as a `Head` frame
 //! followed by up to [`WINDOW_FRAGMENTS`] fragments, and then waits for a window update. A slow client therefore stalls
 //! only its own response.
 //!
 //! Invariants:
+//!
 //! * Fields and variants may be added but are never renumbered. Unknown fields are skipped, and an unknown request is
-//!   rejected explicitly instead of being ignored (D11).
+//!   rejected explicitly instead of being ignored (invariant D11).
 //! * At most [`WINDOW_FRAGMENTS`] unconsumed fragments of a response are in flight.
 
 use std::io;
@@ -52,7 +53,7 @@ pub struct PeerRequest {
     /// A sequence number assigned by the sender and repeated in each response frame.
     #[prost(uint64, tag = "9")]
     pub id: u64,
-    /// The sending node's own credentials. A client's credentials travel in [`ForwardedRequest`] instead.
+    /// The sending node's own credentials. A client's credentials are sent in [`ForwardedRequest`] instead.
     #[prost(message, optional, tag = "12")]
     pub credentials: Option<Credentials>,
 }
@@ -209,7 +210,8 @@ pub enum PeerResponseKind {
     /// if none is known.
     #[prost(message, tag = "13")]
     NotLeader(PeerRecord),
-    /// The sender is allowed to join and receives the cluster secret. The membership has not changed yet.
+    /// The node that requested the join is allowed to join. Contains the cluster secret. The membership has not changed
+    /// yet.
     #[prost(message, tag = "14")]
     Admitted(SecretRecord),
 }
@@ -277,8 +279,8 @@ pub struct Fragment {
 }
 
 impl PeerRequestKind {
-    /// Returns the permission that the sending node needs. Forwarding requires none, because the client's credentials
-    /// are checked instead.
+    /// Returns the permission that the sending node needs for this request. A forwarded operation requires none from
+    /// the node, because the client's credentials are checked instead.
     pub fn required_permission(&self) -> Permission {
         match self {
             Self::Join(join) if !join.voter => Permission::JoinReadReplica,

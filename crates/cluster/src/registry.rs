@@ -136,8 +136,8 @@ impl RegistrySearch<'_> {
         let (formation, location) = (self.formation, self.registry.location());
         let (node, me) = (&formation.node, formation.node.peer());
         let is_mine = record.incarnation == me.id.to_string();
-        // This node created the key but has not formed the cluster, because the response was lost or the node
-        // restarted.
+        // If this node created the key but has not formed the cluster, form it now. This happens if the response to the
+        // create request was lost, or if the node restarted before it could form the cluster.
         if is_mine && record.is_forming && !node.is_initialized() && formation.is_voter {
             return self.form_cluster().await;
         }

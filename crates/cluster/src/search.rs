@@ -65,7 +65,7 @@ impl TargetSource for Vec<String> {
 /// The result of trying to join through every target.
 enum JoinRound {
     Joined,
-    /// Contains the reasons for the failure.
+    /// No join succeeded. Contains the reasons, which are empty if every target responded but none knew a leader.
     Failed(Vec<String>),
 }
 
@@ -327,7 +327,8 @@ pub async fn watch_leader(service: &Service) -> Infallible {
     }
 }
 
-/// Returns the reason why there is no leader, or `None` if one is about to be elected.
+/// Returns the reason why there is no leader, or `None` if no cause was found, e.g. because a quorum is reachable and
+/// an election is in progress.
 async fn diagnose_no_leader(service: &Service) -> Option<String> {
     let status = service.status().ok()?;
     let voters = status

@@ -7,7 +7,7 @@
 //! Nodes use the secret to authenticate each other. The secret never appears in the log, the database, a backup or
 //! `/status`.
 //!
-//! Invariant: the secret is durable before the node can become a member.
+//! Invariant: a node stores the secret durably before it can become a cluster member.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -93,8 +93,8 @@ impl SecretFile {
         })
     }
 
-    /// Durably stores the secret of a cluster that this node is about to enter, and starts using it. Blocks on two
-    /// fsyncs.
+    /// Durably stores the secret of a cluster that this node is about to form or join, and starts using it. If the
+    /// secret differs from the current one, blocks on two fsyncs.
     ///
     /// # Errors
     ///

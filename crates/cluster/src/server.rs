@@ -65,7 +65,7 @@ struct Connection {
     /// True on the admission channel, where the peer may not be a cluster member.
     is_unauthenticated: bool,
     tx: mpsc::Sender<Bytes>,
-    /// Control state of the responses that may be streamed, by request ID.
+    /// The flow control and cancellation state of each response that may be streamed, keyed by request ID.
     streams: Mutex<HashMap<u64, Arc<StreamControl>>>,
 }
 
@@ -91,8 +91,7 @@ impl PeerServer {
     /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes or times out. Requests
     /// that are still running are then dropped.
     pub fn serve(&self, channel: Channel, duplex: Duplex, from: SocketAddr) -> BoxFuture<'_, ()> {
-        // Box the future so that its code is compiled in this crate. An unboxed future would be compiled in the crate
-        // that awaits it, `quorlited`, which is built with fewer optimizations.
+        // Boxing compiles the server once, in this crate. An unboxed future is compiled in every crate that awaits it.
         Box::pin(self.serve_connection(channel, duplex, from))
     }
 
@@ -158,8 +157,8 @@ impl PeerServer {
             }
             Some(PeerRequestKind::Forward(forwarded)) => self.handle_forwarded(connection, id, forwarded).await,
             kind => {
-                // Box this future, so that it does not enlarge the future of `handle_request` for every forwarded
-                // operation.
+                // Box this future. Otherwise its state would be part of the future of `handle_request`, and would
+                // increase the memory used by every forwarded operation.
                 let is_unauthenticated = connection.is_unauthenticated;
                 let response = Box::pin(self.authorize_and_handle(kind, credentials, from, is_unauthenticated)).await;
                 connection.send(id, response).await;
@@ -197,7 +196,8 @@ impl PeerServer {
             let outcome = match &response {
                 PeerResponseKind::Done(_) => Ok(()),
                 PeerResponseKind::Rejected(rejection) => Err(rejection.message.clone()),
-                // The join is not final yet: the node will send another request.
+                // Do not log the join yet, because this response is not a final outcome. For example, the joining node
+                // repeats its request after a redirect or after it has received the cluster secret.
                 _ => return response,
             };
             let action = format!("join node {} at {}", peer.name, peer.address);
@@ -237,8 +237,9 @@ impl PeerServer {
         connection.lock_streams().remove(&id);
     }
 
-    /// Handles a request from a node that may not be a cluster member. Descriptions are redacted. A valid join request
-    /// returns the cluster secret but does not change the membership.
+    /// Handles a request from a node that may not be a cluster member. The response to a describe request is redacted,
+    /// e.g. it does not identify the leader. A valid join request returns the cluster secret but does not change the
+    /// membership.
     async fn handle_unauthenticated(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
         let Some(PeerRequestKind::Join(join)) = kind else {
             return match self.handle_cluster_request(kind, from).await {
@@ -347,8 +348,9 @@ impl Connection {
     async fn send_result(&self, id: u64, result: Result<operation::OperationResponse, RouteError>) {
         match result {
             Ok(operation::OperationResponse::Reply(mut reply)) => {
-                // The apply thread continues without waiting for replies to be sent, so large replies can pile up here.
-                // If this reply does not fit within the memory limit, send it without its statement results.
+                // The thread that applies log entries does not wait for replies to be sent, so large replies can
+                // accumulate here. If this reply does not fit within the memory limit, send it without its statement
+                // results.
                 if service::MemoryReservation::default()
                     .try_set(service::reply_bytes(&reply))
                     .is_err()
@@ -407,7 +409,8 @@ impl Connection {
     }
 }
 
-/// Encodes a reply. The buffer counts toward the read memory limit until it has been sent.
+/// Encodes a reply. The returned buffer counts toward the node's read memory limit until it is dropped, which happens
+/// once it has been sent.
 #[expect(
     clippy::needless_pass_by_value,
     reason = "the reply must be freed as soon as it is encoded"
@@ -526,7 +529,7 @@ pub struct RpcCounters {
     pub remove_node_req: AtomicU64,
     /// Bootstrap announcements received.
     pub notify_req: AtomicU64,
-    /// Join requests received.
+    /// Join requests received on the admission channel. The authenticated second request of a join is not counted.
     pub join_req: AtomicU64,
     /// Forwarded leadership transfers received.
     pub stepdown_req: AtomicU64,
@@ -557,7 +560,7 @@ pub struct RpcCounters {
 }
 
 impl RpcCounters {
-    /// Creates zeroed counters that include the listener's counters `net`.
+    /// Creates RPC counters that start at zero. `net` holds the counters of the inter-node listener.
     pub fn new(net: Arc<net::ListenerCounters>) -> Self {
         Self { net, ..Self::default() }
     }

@@ -47,7 +47,8 @@ async fn wait_until(condition: impl Fn() -> bool) {
     with_timeout(waiting).await;
 }
 
-/// A TCP transport that can drop the next response and close its connection instead.
+/// A TCP transport that simulates a lost response. If `drop_next_response` is true, it discards the next response on
+/// the service channel and closes that connection.
 #[derive(Clone, Debug)]
 struct LossyTransport {
     tcp: TcpTransport,

@@ -1,12 +1,12 @@
 //! The row changes made by a log entry, as delivered by change data capture (CDC) and the change feed.
 //!
 //! ```text
-//!  sqlite: row changes ──► ChangeGroup (one per entry) ──► file ──► webhook, change feed, live queries
+//!  sqlite: row changes ──► ChangeGroup (one or more per entry) ──► file ──► webhook, change feed, live queries
 //! ```
 //!
 //! A single row can be 64 MiB, so this module avoids copies. [`ChangeRef`] encodes a change incrementally, directly
-//! from SQLite's memory. [`ChangeGroup::decode_changes`] decodes only the values that the reader needs, and reserves
-//! memory for each part first.
+//! from SQLite's memory. [`ChangeGroup::decode_changes`] decodes only the values that the reader needs, and lets the
+//! caller reserve memory for each table, change or value before decoding it.
 
 use bytes::Buf;
 use bytes::buf::Take;

@@ -9,8 +9,8 @@ use prost::Message;
 
 use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
 
-/// The command format version that this release writes. A command with a higher version is rejected, and the error
-/// states that version (D11).
+/// The command format version that this release writes. A command with a higher version is rejected with an error that
+/// reports the command's version (invariant D11).
 pub const VERSION: u32 = 2;
 
 /// A replicated command: the content of a log entry.
@@ -46,7 +46,7 @@ impl Command {
     }
 
     /// Returns the time at which the command was proposed, in microseconds since the Unix epoch. Returns `None` for
-    /// commands that run no SQL and therefore carry no timestamp.
+    /// commands that carry no timestamp, i.e. all except writes, loads and transaction commits.
     pub fn clock_us(&self) -> Option<i64> {
         match &self.action {
             Some(CommandAction::Write(write)) => Some(write.clock_us),
@@ -64,7 +64,7 @@ impl Command {
         }
     }
 
-    /// Sets the time that [`Self::clock_us`] returns.
+    /// Sets the time that [`Self::clock_us`] returns. Does nothing if the command carries no timestamp.
     pub fn set_clock_us(&mut self, clock_us: i64) {
         match &mut self.action {
             Some(CommandAction::Write(write)) => write.clock_us = clock_us,
@@ -117,8 +117,8 @@ pub enum CommandAction {
     /// Executes a write request.
     #[prost(message, tag = "2")]
     Write(WriteRequest),
-    /// Skips the entry at the given index instead of applying it. Operators use this to get past an entry that blocks
-    /// apply.
+    /// Skips the entry at the given index instead of applying it. Operators use this action when an entry cannot be
+    /// applied and therefore blocks all later entries.
     #[prost(message, tag = "3")]
     Skip(SkipEntry),
     /// Initializes the cluster settings.
@@ -160,9 +160,9 @@ pub struct TransactionCommit {
     /// produces a new version.
     #[prost(uint64, tag = "2")]
     pub base: u64,
-    /// Whether the transaction may commit only if the database content is unchanged since `base`. This is set when a
-    /// replay cannot validate the results, either because a result could differ between nodes or because the reads took
-    /// too many SQLite VM steps to repeat.
+    /// Whether the transaction may commit only if the database content is unchanged since `base`. This is set when
+    /// replaying the statements cannot validate their results, either because a result could differ between nodes or
+    /// because the transaction's reads took so many SQLite VM steps that repeating them would be too expensive.
     #[prost(bool, tag = "3")]
     pub requires_unchanged_base: bool,
     /// Whether foreign keys were enforced in the fork.
@@ -276,7 +276,7 @@ pub enum LoadFormat {
     Cancel = 0,
     /// A SQLite file, validated by the proposer, that replaces the database.
     File = 1,
-    /// SQL text that runs as one unit.
+    /// SQL text, such as a dump, whose statements are all executed when this one entry is applied.
     Sql = 2,
     /// A validated SQLite file that replaces the database of a single-node cluster (`/boot`). The file is stored on
     /// that node only, and is not in the log.
@@ -294,7 +294,7 @@ pub struct SkipEntry {
     pub index: u64,
 }
 
-/// See [`CommandAction::ChangeSettings`]. A field that is `None` leaves its setting unchanged.
+/// The payload of [`CommandAction::ChangeSettings`]. A field that is `None` leaves its setting unchanged.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct SettingsChange {
     /// Whether foreign keys are enforced.

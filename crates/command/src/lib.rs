@@ -4,9 +4,10 @@
 //! SQLite or JSON.
 //!
 //! Invariants:
+//!
 //! * The next release can decode everything that this release encodes. Fields may be added but are never renumbered
-//!   (D11).
-//! * NULL is represented by the absence of a `Value`, both in memory and on the wire.
+//!   (invariant D11).
+//! * In the protobuf messages, NULL is represented by the absence of a `Value`, both in memory and on the wire.
 
 pub mod changes;
 pub mod entry;

@@ -20,7 +20,7 @@ pub const STEPS_PER_US: u64 = 100;
 /// A write request, as it is proposed and stored in the log.
 ///
 /// The proposing node sets `clock_us` and `seed` once. Every replica evaluates SQL's time and random functions from
-/// these two fields, so all replicas compute the same values (D3).
+/// these two fields, so all replicas compute the same values (invariant D3).
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct WriteRequest {
     /// The statements, in order.
@@ -92,7 +92,8 @@ pub struct Statement {
     /// element per key.
     #[prost(message, repeated, tag = "2")]
     pub parameters: Vec<Parameter>,
-    /// The expected number of changed rows. If the condition is violated, the whole request is rolled back.
+    /// The number of rows that the statement is expected to change, if the client specified one. If the actual number
+    /// is outside this range, the whole request is rolled back.
     #[prost(message, optional, tag = "3")]
     pub condition: Option<RowCondition>,
 }
@@ -106,8 +107,8 @@ impl Statement {
     /// overhead of a parameter is about twice this value.
     pub const PARAMETER_OVERHEAD_BYTES: usize = 32;
 
-    /// Returns the bytes that this statement and its parameters count against request size limits, in addition to their
-    /// encoded size.
+    /// Returns how many bytes are counted against request size limits for this statement and its parameters, in
+    /// addition to their encoded size.
     pub fn overhead_bytes(&self) -> usize {
         Self::OVERHEAD_BYTES + self.parameters.len() * Self::PARAMETER_OVERHEAD_BYTES
     }
@@ -255,7 +256,7 @@ pub struct ForwardKey {
     #[prost(uint64, tag = "3")]
     pub sequence: u64,
     /// The forwarding node's commit index when the node issued the key. The write's own log index is always higher, so
-    /// replicas can tell from this index how old the key can be at most.
+    /// replicas can use this index to determine the maximum possible age of the key.
     #[prost(uint64, tag = "4")]
     pub issued_at: u64,
 }
@@ -267,8 +268,8 @@ pub struct WriteReply {
     /// One result per statement, in order. Empty statements have no result.
     #[prost(message, repeated, tag = "1")]
     pub outcomes: Vec<StatementResult>,
-    /// A request-level failure. If set, the request had no effect, unless the code is `reply_not_kept` (the request was
-    /// applied) or `outcome_unknown`.
+    /// A request-level failure. If set, the request had no effect, with two exceptions: the code `reply_not_kept` means
+    /// that the request was applied, and `outcome_unknown` means that it may have been applied.
     #[prost(message, optional, tag = "2")]
     pub error: Option<RequestFailure>,
     /// The log index at which the request was applied; 0 if it never reached the log.
@@ -325,8 +326,8 @@ impl StatementResult {
 /// The content of a [`StatementResult`].
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum OutcomeKind {
-    /// The counters of a write. As in rqlite, a statement other than INSERT, UPDATE or DELETE (e.g. CREATE TABLE)
-    /// reports the counters that an earlier write left behind.
+    /// The counters of a write. As in rqlite, a statement other than INSERT, UPDATE or DELETE (e.g. CREATE TABLE) does
+    /// not update the counters, and so reports their values from an earlier write.
     #[prost(message, tag = "1")]
     Changes(WriteCounters),
     /// The rows returned by a read or a RETURNING clause.
@@ -392,7 +393,7 @@ pub enum ReadLevel {
     Weak = 0,
     /// Reads from the node that received the request, however stale its data is.
     None = 1,
-    /// Reflects every write that was acknowledged before the read began (D8).
+    /// Returns a result that reflects every write that was acknowledged before the read began (invariant D8).
     Linearizable = 2,
     /// The same guarantee as `Linearizable`, confirmed by committing an empty log entry.
     Strong = 3,

@@ -9,9 +9,11 @@
 //! each chunk to [`replay`], which makes the same calls on the follower's JSON sink.
 //!
 //! Invariants:
-//! * A result is never buffered in full. A sink receives one row at a time (D12).
+//!
+//! * A sink receives one row at a time, so a result never has to be buffered in full (invariant D12).
 //! * [`replay`] reproduces exactly what the encoder received, including text that is not valid UTF-8.
-//! * Allocations depend on the bytes actually received, never on a length prefix (D12).
+//! * The decoder allocates memory only for bytes that it has actually received, never on the basis of a length prefix
+//!   alone (invariant D12).
 //!
 //! The encoding is described in docs/internals/formats.md#row-stream.
 
@@ -30,7 +32,7 @@ mod tests;
 /// The call sequence for each statement is `columns (row)* end`, or only `end` if the statement could not be prepared.
 /// Returning [`ControlFlow::Break`] stops the whole query, e.g. because the client disconnected or a limit was reached.
 pub trait RowSink: Send {
-    /// Begins the result of a statement by receiving its columns.
+    /// Receives the columns of a statement's result, before any of its rows.
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()>;
     /// Receives the next row, with one cell per column.
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()>;
@@ -151,7 +153,8 @@ pub enum ReplayProgress {
 pub struct RowEncoder {
     /// Encoded events that the caller has not taken yet.
     pub bytes: Vec<u8>,
-    /// Whether to encode execution times. Without them, equal results have identical encodings.
+    /// Whether to encode execution times. If false, they are encoded as zero, so equal results have identical
+    /// encodings.
     pub is_timed: bool,
 }
 

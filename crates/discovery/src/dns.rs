@@ -44,17 +44,18 @@ pub(crate) struct Dns {
 }
 
 enum DnsQuery {
-    /// A and AAAA records of a name.
+    /// Query the A and AAAA records of `name`, and combine each IP address with `port`.
     Name { name: String, port: u16 },
-    /// SRV records of a service in a domain.
+    /// Query the SRV records of `service` in the domain `name`.
     Service { name: String, service: String },
     /// A fixed list of addresses, which needs no DNS query.
     Static(Vec<String>),
 }
 
 impl Dns {
-    /// Creates a lookup that resolves one DNS name to the addresses of all nodes, which must use the same port. `hosts`
-    /// is a comma-separated list of addresses that replaces the DNS query if it is not empty.
+    /// Creates a lookup that resolves one DNS name to the addresses of all nodes, which must use the same port. `port`
+    /// is used if `config` does not specify one. If `hosts` is not empty, it is a comma-separated list of addresses to
+    /// use instead of querying DNS.
     pub(crate) fn from_address_records(
         config: DnsConfig,
         port: u16,

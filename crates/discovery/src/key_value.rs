@@ -210,7 +210,7 @@ struct ConsulTlsConfig {
 /// A client for a Consul agent.
 pub(crate) struct Consul {
     endpoint: Endpoint,
-    /// The address, for messages.
+    /// The agent's address (`host:port`), for use in messages.
     address: String,
     token: Option<String>,
     basic_auth: Option<BasicAuth>,
@@ -540,7 +540,7 @@ impl KeyValueStore for Etcd {
     }
 }
 
-/// TLS settings: the trusted CAs and this node's own certificate.
+/// TLS settings for connections to Consul or etcd.
 #[derive(Clone, Debug, Default)]
 struct TlsSettings {
     /// The name that the server's certificate must contain, if it differs from the host in the address.
@@ -584,8 +584,8 @@ impl Endpoint {
         let invalid = || Error::Config(format!("invalid server address {url}: expected host:port"));
         let mut url = Url::parse(url).map_err(|_| invalid())?;
         let host = url.host_str().ok_or_else(invalid)?.to_owned();
-        // The workspace uses ring, which builds without cmake. An error only means that a provider is already
-        // installed.
+        // Use `ring` as the TLS crypto provider, because it builds without CMake. An error only means that a provider
+        // is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut builder = Client::builder()
             .no_proxy()
@@ -607,7 +607,8 @@ impl Endpoint {
                 builder = builder.identity(Identity::from_pem(pem).map_err(tls_error("client certificate"))?);
             }
         } else {
-            // Avoid loading the system's CA certificates, which takes milliseconds.
+            // Plain HTTP needs no CA certificates, so avoid loading the system's certificates, which takes
+            // milliseconds.
             builder = builder.tls_certs_only([]);
         }
         let client = builder.build().map_err(tls_error("could not configure TLS"))?;

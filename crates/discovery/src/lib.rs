@@ -63,9 +63,9 @@ pub enum Error {
     /// A configuration file, or a file that it refers to, cannot be read.
     #[error("-disco-config: could not read {}: {source}", path.display())]
     File {
-        /// The file.
+        /// The path of the file that could not be read.
         path: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The configuration is invalid.

@@ -39,8 +39,8 @@ use crate::server::raw_unavailable_response;
 #[cfg(test)]
 mod tests;
 
-/// One eighth of the slots is reserved for other clients, so a single address may use at most seven eighths. Otherwise
-/// a client whose connections are all busy could lock out everyone else.
+/// Determines the share of slots that one client address cannot use. With a divisor of 8, a single address may use at
+/// most seven eighths of the slots. Otherwise a client whose connections are all busy could lock out all other clients.
 const RESERVED_SLOTS_DIVISOR: usize = 8;
 
 /// The number of bytes of each request head that do not count against [`ALL_HEADS_BYTES_MAX`].
@@ -83,7 +83,8 @@ struct PortState {
     /// The port's clock: seconds since the port was opened, starting at 1 so that 0 can mean "no deadline". Advanced by
     /// [`ConnectionLimiter::sweep_stalled_connections`].
     now_s: AtomicU32,
-    /// A client must send [`PROGRESS_BYTES`] of a request head within this many seconds.
+    /// The stall timeout in seconds. Within each such period, a client that is sending a request head must either
+    /// complete the head or send another [`PROGRESS_BYTES`] bytes of it.
     stall_max_s: u32,
     /// Total size of all request heads, excluding the first [`UNCOUNTED_HEAD_BYTES`] of each.
     heads_bytes: AtomicUsize,
@@ -126,7 +127,8 @@ pub struct BusyGuard(Arc<ConnectionState>);
 pub struct MonitoredStream<S> {
     stream: S,
     state: Arc<ConnectionState>,
-    /// In HTTP/1.1 requests are sequential, so all bytes received between requests belong to a request head.
+    /// True for an HTTP/1.1 connection. Its requests are sequential, so all bytes received between requests belong to a
+    /// request head.
     is_http1: bool,
     /// Stored here so that the slot moves with the stream when the connection is upgraded.
     _slot: ConnectionSlot,
@@ -232,7 +234,7 @@ impl OccupiedSlots {
         })
     }
 
-    /// Removes a connection. Returns false if it was already evicted.
+    /// Removes a connection and frees its slot. Returns false if the connection was already removed, e.g. by eviction.
     fn remove(&mut self, address: IpAddr, state: &Arc<ConnectionState>) -> bool {
         let Some(connections) = self.by_address.get_mut(&address) else {
             return false;
@@ -423,7 +425,7 @@ impl<S> MonitoredStream<S> {
         self.state.waker.register(context.waker());
     }
 
-    /// Records whether a write made progress.
+    /// Records whether a write completed or blocked, and returns its result, `written`, unchanged.
     fn record_write(&self, context: &Context<'_>, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         self.state.record_write(written.is_ready());
         if written.is_pending() {
@@ -457,8 +459,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for MonitoredStream<S> {
         let count = buffer.filled().len() - before;
         if this.is_http1 && !this.state.record_read(count) {
             let rejection = raw_unavailable_response("too many large request headers in memory; try again later\n");
-            // Best effort: the response fits in an empty socket buffer. If the write fails, the client just sees the
-            // connection close.
+            // Send the rejection on a best-effort basis. It is small enough to fit in an empty socket buffer, and if
+            // the write fails, the client just sees the connection close.
             let _ = Pin::new(&mut this.stream).poll_write(context, rejection.as_bytes());
             let _ = Pin::new(&mut this.stream).poll_flush(context);
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));

@@ -1,8 +1,8 @@
 //! The HTTP API: rqlite's JSON API, the libSQL protocol and the web console.
 //!
-//! This crate owns everything that clients see: routes, parameters, request bodies, the JSON format of responses, and
-//! the mapping from errors to status codes. It does not execute SQL or take part in consensus; it calls `service` for
-//! both.
+//! This crate defines everything that HTTP clients see: routes, parameters, request bodies, the JSON format of
+//! responses, and the mapping from errors to status codes. It does not execute SQL or take part in consensus; it calls
+//! the `service` crate for both.
 //!
 //! ```text
 //!  server ──► route ──► endpoint ──► service
@@ -12,8 +12,10 @@
 //! ```
 //!
 //! Invariants:
-//! * Memory use depends on the size of a chunk or a row, not on the size of a result (D12).
-//! * Status 503 is returned only for a request that definitely was not appended to the log (D9); see
+//!
+//! * The memory that a streamed read uses depends on the size of a chunk or a row, not on the size of the result
+//!   (invariant D12).
+//! * A SQL request receives status 503 only if it definitely was not appended to the Raft log (invariant D9); see
 //!   [`response::sql_error`].
 
 mod connection_limits;
@@ -98,8 +100,8 @@ pub struct ApiState {
     /// Metric samples from the last 15 minutes, for the console's charts.
     pub(crate) history: MetricsHistory,
     pub(crate) live_queries: LiveQueries,
-    /// Held by a change feed while it reads a large backlog of changes, so that all feeds that are catching up use at
-    /// most one CPU core together.
+    /// A change feed holds this lock while it reads a large backlog of changes. As a result, the feeds that are
+    /// catching up use at most one CPU core in total.
     pub(crate) feed_backlog_lock: tokio::sync::Mutex<()>,
     is_stopping: watch::Sender<bool>,
 }

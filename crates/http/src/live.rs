@@ -41,9 +41,9 @@ mod tests;
 /// Minimum interval between runs of a query. Writes during the interval appear in the next result.
 const RUN_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
-/// How much time each message to a subscriber consumes in the node's rate limiter. At 100 µs per message, a node sends
-/// at most 10,000 messages per second. With many subscribers, queries therefore run less often and each message
-/// contains more changes, which leaves CPU time for writes.
+/// The time that the node's rate limiter charges for each message to a subscriber. At 100 µs per message, a node sends
+/// an average of at most 10,000 messages per second. With many subscribers, queries therefore run less often and each
+/// message contains more changes, which leaves CPU time for writes.
 const RATE_LIMIT_TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
 
 /// How often an idle query checks whether it still has subscribers.
@@ -58,7 +58,8 @@ const RUN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a live query's result. The result is kept in memory so that it can be compared with the next one.
 const RESULT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Memory overhead per row beyond its JSON, including its share of the diff computation.
+/// Estimated memory that each row needs in addition to its JSON, including the memory for comparing it with the
+/// previous result.
 const ROW_OVERHEAD_BYTES: usize = 128;
 
 /// Maximum size of the unread row changes that a live query scans to decide whether to rerun. If there are more, the
@@ -68,8 +69,8 @@ const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 /// A query that lists the root page of each table and index, along with the name of its table.
 const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
 
-/// A node's live queries. Subscriptions share one query if they have the same statement and key columns, and their
-/// users may read the same tables.
+/// A node's live queries. Subscriptions share one query if they have the same statement and key columns, and if their
+/// users are allowed to read the same tables.
 #[derive(Default)]
 pub struct LiveQueries {
     by_query_key: Mutex<HashMap<String, Weak<LiveQuery>>>,
@@ -93,7 +94,7 @@ impl MessageRateLimiter {
 /// A running query, shared by its subscribers.
 struct LiveQuery {
     versions: watch::Receiver<Arc<ResultVersion>>,
-    /// The log index through which the latest version is known to be current.
+    /// The log index up to which the latest result is known to be current, or 0 before the query has run.
     current_through: watch::Receiver<u64>,
 }
 
@@ -102,7 +103,8 @@ struct ResultVersion {
     number: u64,
     /// The result, or SQLite's error.
     result: Result<ResultSet, String>,
-    /// The difference from the previous version, as the message to send to subscribers that have that version.
+    /// The encoded message that describes the difference from the previous version. It is sent to the subscribers that
+    /// last received that version.
     diff: Vec<u8>,
 }
 
@@ -213,7 +215,8 @@ impl MessageSource for Subscription {
         let version = Arc::clone(&self.versions.borrow_and_update());
         let json = match &self.last {
             Some(last) if last.number + 1 == version.number => version.diff.clone(),
-            // The client has missed versions, so compute the difference from the version that it has.
+            // The client has missed one or more versions, so compute the difference from the last version that it
+            // received.
             Some(last) => run_cpu_bound(result_bytes(&last.result) + result_bytes(&version.result), || {
                 make_diff_message(&last.result, &version.result)
             }),
@@ -248,7 +251,8 @@ fn rejection_error(reason: &str) -> Error {
 /// Waits until this node satisfies the consistency level in `read`, and returns its applied index at that point.
 async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &SqlRequest) -> Result<u64, Error> {
     let requested = read.read.unwrap_or_default();
-    // A live query always runs on this node, so levels that would route the read to the leader become linearizable.
+    // A live query always runs on this node. Levels that could route the read to the leader are therefore replaced with
+    // `linearizable`, which any node can serve.
     let level = match requested.level() {
         ReadLevel::None => ReadLevel::None,
         ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong | ReadLevel::Auto => ReadLevel::Linearizable,
@@ -319,7 +323,7 @@ struct LiveQueryRunner {
     tables: Option<BTreeSet<String>>,
     versions: watch::Sender<Arc<ResultVersion>>,
     current_through: watch::Sender<u64>,
-    /// The applied index just before the last run.
+    /// This node's applied log index just before the query last ran.
     applied_before_run: u64,
     rate_limiter: Arc<MessageRateLimiter>,
     /// The earliest time of the next run.
@@ -456,7 +460,7 @@ impl LiveQueryRunner {
             let cells: Vec<serde_json::Value> = serde_json::from_slice(&row.json).ok()?;
             match cells.get(1)?.as_str()? {
                 "OpenRead" | "ReopenIdx" => drop(pages.insert(cells.get(3)?.as_i64()?)),
-                // There is no way to know which tables back a virtual table.
+                // The query reads a virtual table, and `EXPLAIN` does not show which ordinary tables store its data.
                 "VOpen" => return None,
                 _ => {}
             }
@@ -465,7 +469,8 @@ impl LiveQueryRunner {
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;
             if pages.contains(&page) {
-                // Changes to SQLite's internal tables, such as `sqlite_sequence`, are not captured.
+                // Changes to SQLite's internal tables, such as `sqlite_sequence`, are not captured, so a query that
+                // reads such a table must rerun after every write.
                 if table.starts_with("sqlite_") {
                     return None;
                 }
@@ -546,7 +551,7 @@ impl ResultSet {
     }
 }
 
-/// Splits a comma-separated key into column names.
+/// Splits the comma-separated list of key columns in `key` into column names.
 fn split_key_columns(key: &str) -> Vec<String> {
     let names = key.split(',').map(|name| name.trim().to_owned());
     names.filter(|name| !name.is_empty()).collect()

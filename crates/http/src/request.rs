@@ -159,7 +159,8 @@ impl ApiRequest {
         true
     }
 
-    /// Returns the body length that the client declared in `Content-Length`.
+    /// Returns the body length that the client declared in `Content-Length`, or `None` if the header is missing or
+    /// invalid.
     pub fn content_length(&self) -> Option<usize> {
         self.header(CONTENT_LENGTH)?.parse().ok()
     }
@@ -176,7 +177,7 @@ impl ApiRequest {
     }
 }
 
-/// Default value of the `timeout` parameter, which limits how long a request waits.
+/// Default value of the `timeout` parameter, which limits how long a request may wait, e.g. for the leader.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Default time that a linearizable read waits for the state machine to catch up.
@@ -264,8 +265,8 @@ impl Params {
         self.duration("db_timeout").filter(|timeout| !timeout.is_zero())
     }
 
-    /// Returns the `linearizable_timeout` parameter, which limits how long a linearizable read waits before it can
-    /// start. Defaults to 10 seconds, and a value of 0 means 1 second.
+    /// Returns the `linearizable_timeout` parameter, which limits how long a linearizable read waits for this node to
+    /// catch up. The default is 10 seconds, and a value of 0 is treated as 1 second.
     pub fn linearizable_timeout(&self) -> Duration {
         match self.duration("linearizable_timeout") {
             None => DEFAULT_LINEARIZABLE_TIMEOUT,
@@ -308,8 +309,8 @@ impl Params {
         self.text("min_index").and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
-    /// Returns the `index` parameter, which identifies the log entry to skip or retry, or `None` if it is absent or not
-    /// a number.
+    /// Returns the `index` parameter, or `None` if it is absent or not a number. The endpoints that skip or retry a log
+    /// entry use this parameter to identify the entry.
     pub fn index(&self) -> Option<u64> {
         self.text("index").and_then(|text| text.parse().ok())
     }
@@ -492,9 +493,9 @@ impl StallTimer {
 }
 
 impl RequestBody {
-    /// Wraps `incoming`, or returns `None` if the body is empty. The result holds a clone of `busy`, so that the
-    /// connection is not evicted while the body exists. Reading fails if the client stalls for longer than `stall_max`.
-    /// The result is boxed to keep [`ApiRequest`] small.
+    /// Wraps `incoming`, or returns `None` if the body is empty. The returned body keeps a clone of `busy`, which
+    /// prevents the connection from being closed as idle while the body exists. Reading fails if the client stalls for
+    /// longer than `stall_max`. The body is boxed to keep [`ApiRequest`] small.
     pub fn wrap(incoming: Incoming, stall_max: Duration, busy: &BusyGuard) -> Option<Box<Self>> {
         let stall_timer = StallTimer {
             stall_max,
@@ -519,7 +520,7 @@ impl RequestBody {
                 return Err(BodyError::Stalled(self.stall_timer.stall_max));
             };
             match frame {
-                // Trailers are ignored.
+                // Only data frames are returned. HTTP trailers are ignored.
                 Some(Ok(frame)) => {
                     if let Ok(data) = frame.into_data() {
                         self.stall_timer.record_progress(data.len(), began.elapsed());

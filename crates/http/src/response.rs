@@ -4,9 +4,9 @@
 //! converts it to HTTP.
 //!
 //! This module decides how service errors are reported. Clients retry on status 503, so that status is used only for
-//! requests that definitely were not appended to the log (D9). For example, a write that arrives while there is no
-//! leader receives 503. If the leader fails after a write was proposed, the write may have been committed. The client
-//! then receives status 200, as in rqlite, with the error code `outcome_unknown`.
+//! requests that definitely were not appended to the log (invariant D9). For example, a write that arrives while there
+//! is no leader receives 503. If the leader fails after a write was proposed, the write may have been committed. The
+//! client then receives status 200, as in rqlite, with the error code `outcome_unknown`.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -52,8 +52,9 @@ pub struct ApiResponse {
     pub served_by: Option<HeaderValue>,
     /// The target of a redirect.
     pub location: Option<Cow<'static, str>>,
-    /// Whether the response acknowledges a queued write that so far exists only in this node's memory. This is the one
-    /// exception to D1 (durable before acknowledged), and is reported as `X-Quorlite-Durable: false`.
+    /// Whether the response acknowledges a queued write that so far exists only in this node's memory. Such a response
+    /// has the header `X-Quorlite-Durable: false`. It is the only exception to invariant D1, which requires a write to
+    /// be durable before it is acknowledged.
     pub is_volatile: bool,
     /// Additional headers. Boxed because few responses have any.
     pub headers: Option<Box<HeaderMap>>,
@@ -123,7 +124,7 @@ impl ApiResponse {
         self
     }
 
-    /// Adds headers.
+    /// Sets the additional headers, replacing any that were set before.
     pub fn with_headers(mut self, headers: HeaderMap) -> Self {
         self.headers = Some(Box::new(headers));
         self
@@ -189,7 +190,7 @@ impl Body for Payload {
 /// have status 200, this error has status 422.
 const KEY_REUSED_CODE: &str = "key_reused";
 
-/// The `Retry-After` value for errors that are safe to retry.
+/// The `Retry-After` value, in seconds, for a failed request that is safe to retry.
 const RETRY_AFTER_S: u32 = 1;
 
 /// Builds the error response for a failed SQL request.

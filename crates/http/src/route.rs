@@ -101,8 +101,8 @@ pub const fn plain_route(
 }
 
 impl ApiRoute {
-    /// Returns the first route for `path` that accepts `method`. If none accepts it, returns the first route for
-    /// `path`.
+    /// Returns the first route for `path` that accepts `method`. If no route accepts the method, returns the first
+    /// route for `path`, so that the caller can respond with status 405.
     fn find(path: &str, method: &Method) -> Option<&'static Self> {
         let path = if path.is_empty() { "/" } else { path };
         let mut matching = ROUTES.iter().copied().flatten().filter(|route| match route.path_match {
@@ -145,8 +145,8 @@ fn is_readiness_probe(head: &Parts) -> bool {
     head.uri.path().starts_with(READYZ_PATH) && !head.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
 }
 
-/// Returns the permission that a request requires. A WebSocket upgrade always requires `query`, because a WebSocket can
-/// run SQL regardless of the path on which it was opened.
+/// Returns the permission that a request requires. A WebSocket upgrade always requires the `query` permission, because
+/// a WebSocket can run SQL regardless of the path on which it was opened.
 fn required_permission(head: &Parts, route: Option<&ApiRoute>) -> Permission {
     if socket::is_upgrade(head) {
         return Permission::Query;
@@ -243,19 +243,21 @@ static SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 /// The reason for rejecting a request that another website may have initiated. The message is the response body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum CrossSiteError {
-    /// The node listens only on a loopback address, and `Host` is not one of its names.
+    /// The node listens only on a loopback address, and the `Host` header contains a name that the node does not
+    /// recognize.
     #[error(
         "unrecognized host name {0} for a node that listens only on a loopback address; connect to localhost, or \
          start the node with -http-allow-origin https://{0} if a reverse proxy forwards that name"
     )]
     UnrecognizedLoopbackHost(String),
-    /// A browser requested a route that needs no password, and `Host` is not one of the node's names.
+    /// A browser requested a route that needs no password, and the `Host` header contains a name that the node does not
+    /// recognize.
     #[error(
         "unrecognized host name {0}, which could be a DNS rebinding attack; connect to the node by its address, or \
          start it with -http-allow-origin https://{0}"
     )]
     UnrecognizedHost(String),
-    /// A page from the given origin sent the request.
+    /// A page from the given origin sent the request, and that origin is not allowed.
     #[error("cross-origin request from {0} is not allowed; to allow it, start the node with -http-allow-origin {0}")]
     Origin(String),
     /// A page from another site sent the request, and the browser did not report its origin.
@@ -305,15 +307,16 @@ fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> R
     }
     let fetch_site = header_text(&head.headers, &SEC_FETCH_SITE);
     let fetch_site = fetch_site.as_deref();
-    // A reverse proxy may have rewritten `Host`, but `Sec-Fetch-Site` still shows that the request is
-    // same-origin.
+    // Ignore `Origin` for a same-origin request. If a reverse proxy has rewritten `Host`, the two headers differ, but
+    // `Sec-Fetch-Site` still identifies the request as same-origin.
     let origin = header_text(&head.headers, &ORIGIN)
         .filter(|origin| fetch_site != Some("same-origin") && !is_same_origin(origin, &request_host));
     let is_cross_site = fetch_site == Some("cross-site");
     let has_password = head.headers.contains_key(AUTHORIZATION);
     let is_harmless = match (&origin, is_cross_site) {
         (None, false) => return Ok(()),
-        // Browsers let any page open a WebSocket and read its messages.
+        // A cross-site WebSocket is never harmless, because browsers let any page open a WebSocket and read its
+        // messages.
         _ if socket::is_upgrade(head) => false,
         (_, true) if can_run_sql_or_modify_state(permission) => false,
         (Some(_), _) => head.method.is_safe() && !has_password,
@@ -367,8 +370,8 @@ fn is_browser(headers: &HeaderMap) -> bool {
     if headers.contains_key(&SEC_FETCH_SITE) {
         return true;
     }
-    // Browsers send both `Sec-Fetch` headers or neither. Node.js sends only `Sec-Fetch-Mode`, along with
-    // `Accept-Language`.
+    // Browsers send either both `Sec-Fetch-Site` and `Sec-Fetch-Mode` or neither. Node.js sends only `Sec-Fetch-Mode`,
+    // and must be excluded because it also sends `Accept-Language`.
     let is_node_js = headers.contains_key(&SEC_FETCH_MODE);
     !is_node_js
         && [ORIGIN, REFERER, ACCEPT_LANGUAGE]
@@ -383,7 +386,7 @@ fn allows_anonymous(state: &ApiState, permission: Permission) -> bool {
     permission != Permission::Public && state.service.access().allows_anonymous(permission)
 }
 
-/// Checks whether routes with this permission can run SQL or modify state, even with GET.
+/// Checks whether routes that require `permission` can run SQL or modify state, even when they are requested with GET.
 fn can_run_sql_or_modify_state(permission: Permission) -> bool {
     use Permission::{LeaderOps, Public, Ready, Status, Ui};
     !matches!(permission, Public | Ui | Status | Ready | LeaderOps)

@@ -117,8 +117,7 @@ impl HttpListener {
     /// Serves connections until `stop` fires, and then waits for the requests in progress to finish. Dropping the
     /// future aborts the remaining connections.
     pub fn serve(self, state: Arc<ApiState>, stop: ShutdownSignal) -> BoxFuture<'static, ()> {
-        // Box the future so that it is compiled in this crate. Otherwise the future would be compiled in `quorlited`,
-        // which awaits it and is built with fewer optimizations.
+        // Boxing compiles the server once, in this crate. An unboxed future is compiled in every crate that awaits it.
         Box::pin(self.accept_connections(state, stop))
     }
 
@@ -139,8 +138,8 @@ impl HttpListener {
             match accepted {
                 Ok((socket, client)) => {
                     let Some(slot) = limiter.acquire(client.ip()) else {
-                        // Best effort: the response fits in an empty socket buffer. If the write fails, the client just
-                        // sees the connection close.
+                        // Over plain HTTP, try to send an error without blocking; the response is small enough for an
+                        // empty socket buffer. If the write fails, the client just sees the connection close.
                         if self.tls.is_none() {
                             let rejection =
                                 raw_unavailable_response("too many connections to this node; close idle connections\n");

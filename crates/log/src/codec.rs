@@ -21,8 +21,8 @@ pub(crate) const FORMAT_VERSION: u32 = 1;
 pub(crate) const SEGMENT_HEADER_BYTES: u64 = 4096;
 /// Minimum segment size: enough for the header, the largest [`FrameBody::Head`] and some records.
 pub(crate) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum size of a regular segment. Offsets must fit in a `u32`, and creating a segment should take at most about a
-/// second.
+/// Maximum configurable segment size. File offsets must fit in a `u32`, and creating a segment should take at most
+/// about a second.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Size of the header that precedes each frame's payload.
 pub(crate) const FRAME_HEADER_BYTES: usize = 40;
@@ -31,7 +31,7 @@ pub(crate) const FRAME_ALIGNMENT_BYTES: usize = 8;
 /// Maximum record size, which is enough for a 64 MiB request plus its encoding overhead. Larger records would delay an
 /// fsync for too long.
 pub const RECORD_BYTES_MAX: usize = 128 * 1024 * 1024;
-/// Maximum vote size. The limit is small because each segment starts with a copy of the vote.
+/// Maximum size of an encoded Raft vote. The limit is small because each segment starts with a copy of the vote.
 pub const VOTE_BYTES_MAX: usize = 1024;
 
 /// Size of a [`FrameBody::Head`] payload, excluding the vote.
@@ -41,7 +41,7 @@ const HEAD_FIXED_BYTES: usize = 72;
 const HAS_POSITION: u8 = 1;
 const PURGE_EMPTIES_LOG: u8 = 2;
 
-// Bits in the flags byte of a head frame's payload. Each indicates that the field is present.
+// Bits in the flags byte of a head frame's payload. Each bit is set if the corresponding optional field is present.
 const HEAD_HAS_PURGED: u8 = 1;
 const HEAD_HAS_LAST: u8 = 2;
 const HEAD_HAS_COMMITTED: u8 = 4;
@@ -90,11 +90,11 @@ pub(crate) enum FrameBody<'a> {
     Entry { position: Position, bytes: &'a [u8] },
     /// The Raft vote.
     Vote(&'a [u8]),
-    /// The committed position.
+    /// The position of the last record that is known to be committed.
     Committed(Option<Position>),
     /// Removes all records after this position, or all records if it is `None`.
     Truncate(Option<Position>),
-    /// Removes all records up to and including `through`. If `empties` is set, also removes all later records.
+    /// Removes all records up to and including `through`. If `empties` is true, also removes all later records.
     Purge { through: Position, empties: bool },
 }
 
@@ -116,7 +116,7 @@ pub(crate) enum DecodedFrame<'a> {
     Valid(LogFrame<'a>),
     /// No valid frame: the bytes are zeros, stale data from an earlier generation, or corrupt.
     Invalid,
-    /// A frame with a valid checksum, but a kind or layout from a newer release. Contains the kind.
+    /// A frame with a valid checksum, but a kind or layout from a newer release. The value is the frame's kind byte.
     Unknown(u8),
 }
 
@@ -209,8 +209,8 @@ impl FrameBody<'_> {
     }
 }
 
-/// Returns the payload length if `header` is a plausible frame header for the file offset `offset`. Skips the checksum,
-/// so it is cheap enough to try at every offset.
+/// Returns the payload length if `header` is a plausible frame header for the file offset `offset`. This function does
+/// not verify the checksum, which makes it cheap enough to call at every offset of a segment.
 pub(crate) fn peek_payload_length(header: &[u8], offset: u32) -> Option<usize> {
     if u32_at(header, 12) != offset || header[10..12] != [0; 2] {
         return None;

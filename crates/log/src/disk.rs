@@ -20,9 +20,9 @@ pub trait LogDisk: Send + Sync + 'static {
     /// Opens an existing file for reading and writing.
     fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>>;
 
-    /// Creates a file filled with `bytes` zeros and fsyncs it, so that later writes within the file do not change its
-    /// metadata. The directory entry is durable only after [`LogDisk::sync_dir`]. Fails if the file exists or the disk
-    /// is full.
+    /// Creates a zero-filled file that is `bytes` bytes long and fsyncs it, so that later writes within the file need
+    /// not change its size or allocate blocks. The directory entry is durable only after [`LogDisk::sync_dir`]. Fails
+    /// if the file exists or the disk is full.
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn LogFile>>;
 
     /// Renames a file. Open handles remain valid. The rename is durable only after [`LogDisk::sync_dir`].
@@ -53,7 +53,7 @@ pub trait LogFile: Send + Sync {
     ///
     /// # Errors
     ///
-    /// After an error, it is unknown which writes are durable, and the file must not be used again (D5).
+    /// After an error, it is unknown which writes are durable, and the file must not be used again (invariant D5).
     fn sync(&self) -> io::Result<()>;
 
     /// Returns the file size in bytes.
@@ -67,7 +67,7 @@ pub trait LogFile: Send + Sync {
 #[derive(Debug, Clone)]
 pub struct FsDisk {
     directory: PathBuf,
-    /// If set, creating, writing, renaming and deleting files all fail.
+    /// If true, every attempt to create, write, rename or delete a file fails.
     is_read_only: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Group commit: writes all queued operations with one write and one fsync.
+//! Group commit: makes a batch of queued operations durable with one write and one fsync.
 //!
 //! An fsync costs about the same for one small record as for a hundred. The flusher starts a batch as soon as any
 //! operation is queued, and operations that arrive during its fsync form the next batch. Batches therefore grow with
@@ -13,10 +13,11 @@
 //! ```
 //!
 //! Invariants:
-//! * An operation's callback runs only after the fsync that covers the operation (D1).
-//! * A batch never spans segments, and everything before it is already durable. A single offset in each frame is
-//!   therefore enough for recovery to know which bytes must be intact.
-//! * After a failed write or fsync, every operation fails and nothing more is written (D5).
+//!
+//! * An operation's callback reports success only after the fsync that covers the operation (invariant D1).
+//! * A batch never spans segments, and everything before it is already durable. Each frame records the offset at which
+//!   its batch starts, and recovery knows that all bytes before that offset must be intact.
+//! * After a failed write or fsync, every operation fails and nothing more is written (invariant D5).
 //!
 //! Source: Raft thesis §10.2.1.
 
@@ -56,7 +57,8 @@ pub struct Flusher {
     active: Option<ActiveSegment>,
     segment_bytes: u64,
     buffer: Vec<u8>,
-    /// Allocates segments inline. `None` once the allocator has moved to its own thread.
+    /// The segment allocator, if the flusher calls it directly. `None` once the allocator has moved to a separate
+    /// thread.
     allocator: Option<SegmentAllocator>,
 }
 
@@ -142,7 +144,7 @@ impl Flusher {
     ///
     /// # Errors
     ///
-    /// Returns the failure that stopped the log. The process must then exit (D5).
+    /// Returns the failure that stopped the log. The process must then exit (invariant D5).
     pub fn run(mut self) -> Result<(), Error> {
         let allocator = self.start_allocator();
         while self.step() != FlushStep::Closed {
@@ -151,7 +153,7 @@ impl Flusher {
         let stop = self.shared.lock_state().stop_reason.clone();
         drop(self);
         if let Some(allocator) = allocator {
-            // An allocator failure is reported through the pool, so the join result is not needed.
+            // The allocator reports failures through the segment pool, so the result of the join is not needed.
             let _ = allocator.join();
         }
         match stop {
@@ -191,7 +193,8 @@ impl Flusher {
         FlushStep::Idle
     }
 
-    /// Switches to a new segment if the next frame, which has `first_bytes` bytes, does not fit in the active segment.
+    /// Switches to a new segment if the next frame, which is `first_bytes` bytes long, does not fit in the active
+    /// segment.
     fn ensure_segment_has_space(&mut self, first_bytes: u64) -> Result<(), Error> {
         if self
             .active
@@ -279,8 +282,8 @@ impl Flusher {
             last = item.operation.last_position_after(last);
             batch.items.extend(state.queue.pop_front());
         }
-        // The committed position never triggers an fsync by itself. It is only added to a batch that has other frames
-        // to write.
+        // A change of the committed position alone never triggers an fsync. The position is only added to a batch that
+        // has other frames to write.
         if bytes > 0 && bytes + codec::frame_bytes(0) <= active.bytes_left() {
             batch.committed = state.take_committed(last);
         }
@@ -338,7 +341,8 @@ impl Flusher {
             state.flushes += 1;
             state.written_bytes += self.buffer.len() as u64;
         }
-        // A purge or truncation in this batch is now durable, so the segments that it emptied can be recycled.
+        // Any purge or truncation in this batch is now durable, so segments that no longer contain live records can be
+        // recycled.
         let mut obsolete = Vec::new();
         let oldest = state.flushed.oldest_segment().unwrap_or(segment);
         while state.segments.front().is_some_and(|front| front.generation() < oldest) {
@@ -357,7 +361,8 @@ impl Flusher {
         }
     }
 
-    /// Requests the next segment once the active segment is half full. Runs the allocator inline if it has no thread.
+    /// Requests the next segment in advance once the active segment is half full. If the allocator does not have its
+    /// own thread, also runs the allocator on this thread.
     fn prepare_segments(&mut self) {
         if self
             .active

@@ -3,7 +3,7 @@
 //! The log is a single append-only stream of frames, split across preallocated, fixed-size segment files. Votes,
 //! committed positions, truncations and purges are frames in the same stream as the entries, so one fsync makes all of
 //! them durable in order. For example, a follower that replaces entries 8 and 9 appends a "truncate after 7" frame
-//! followed by the new entries. It does not overwrite the old ones.
+//! followed by the new entries. It does not overwrite the old entries.
 //!
 //! This crate deals only with bytes, positions and disks. It does not depend on consensus types, an async runtime or
 //! the network.
@@ -17,14 +17,16 @@
 //! ```
 //!
 //! Invariants:
-//! * An operation's callback runs only after the fsync that covers the operation (D1). Callbacks run in submission
-//!   order.
-//! * After a failed write or fsync, every operation fails, and nothing is retried on the same file (D5).
-//! * A record that fails its checksum is never returned. If a later record proves that it had been fsynced, the log is
-//!   corrupt and does not open. Otherwise the record is part of a torn tail, which is permanently discarded (D7).
-//! * Only the locations of durable records are kept in memory, not their contents (D12).
 //!
-//! The byte layout is specified in `docs/internals/formats.md` and implemented in `codec`.
+//! * An operation's callback reports success only after the fsync that covers the operation (invariant D1). The
+//!   callbacks of accepted operations run in submission order.
+//! * After a failed write or fsync, every operation fails, and nothing is retried on the same file (invariant D5).
+//! * A record that fails its checksum is never returned. If a later record proves that the invalid record had been
+//!   fsynced, the log is corrupt and does not open. Otherwise the invalid record is part of a torn tail (an incomplete
+//!   write at the end of the log), which is permanently discarded (invariant D7).
+//! * Once a record is durable, only its location is kept in memory, not its content (invariant D12).
+//!
+//! The byte layout is specified in `docs/internals/formats.md` and implemented in the `codec` module.
 
 mod codec;
 mod disk;
@@ -127,14 +129,15 @@ pub enum Error {
     /// The log is closed. The operation had no effect.
     #[error("the log is closed")]
     Closed,
-    /// A write or fsync has failed, now or earlier. The operation may or may not have reached the disk. All further
-    /// operations fail, and the process must exit (D5).
+    /// A write or fsync has failed, either for this operation or for an earlier one. The operation may or may not have
+    /// reached the disk. All further operations fail, and the process must exit (invariant D5).
     #[error("the log is unusable after a failed write or fsync")]
     Failed {
         /// The failure that stopped the log.
         source: Arc<Error>,
     },
-    /// Data that was fsynced fails its checksum, or a file is missing. The node must not start or keep running (D7).
+    /// Data that was fsynced fails its checksum, or a segment file is missing. The node must not start or keep running
+    /// (invariant D7).
     #[error(
         "{file} is corrupt at offset {offset}: {found}; no files were modified; check the disk, then either restore \
          this file from a copy, or move the data directory to a safe place and rejoin the node with an empty one"

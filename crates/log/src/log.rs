@@ -1,9 +1,9 @@
 //! The [`Log`] handle (append, truncate, purge, read) and the in-memory state behind it.
 //!
 //! A change passes through two stages. It is first *accepted*: it becomes visible to readers immediately and is queued
-//! for the flusher. It is *durable* once the flusher has fsynced it and run its callback. For example, Raft can read an
-//! entry back and replicate it while the local fsync is still in progress. Of the methods of [`Log`], only
-//! [`Log::read`] accesses the disk.
+//! for the flusher. It becomes *durable* when the flusher has fsynced it, and the flusher then runs its callback. For
+//! example, Raft can read an entry back and replicate it while the local fsync is still in progress. [`Log::read`] is
+//! the only method of [`Log`] that accesses the disk.
 //!
 //! [`LogState`] tracks the operations that are not yet durable. It contains a [`LogIndex`], which stores the locations
 //! of the durable records.
@@ -54,8 +54,8 @@ pub struct LogStatus {
     pub segments: usize,
     /// Total size of all files, including preallocated and spare segments.
     pub disk_bytes: u64,
-    /// Total size of the records that are accepted but not yet durable. The log does not limit this size, so the caller
-    /// must.
+    /// Total size in bytes of the records that are accepted but not yet durable. The log does not limit this size, so
+    /// the caller must apply backpressure.
     pub pending_bytes: u64,
     /// Number of batches fsynced since the log was opened.
     pub flushes: u64,
@@ -178,18 +178,19 @@ impl Log {
     }
 
     /// Reads the records in `range` in order, stopping before their total size would exceed `bytes_max`. The first
-    /// record is returned regardless of its size. Pending records come from memory; reading durable records blocks on
-    /// the disk.
+    /// record is returned regardless of its size. Records that are not yet durable come from memory; reading durable
+    /// records blocks on the disk.
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Corrupt`] if a record fails its checksum. The node must then stop (D7).
+    /// Returns [`Error::Corrupt`] if a record fails its checksum. The node must then stop (invariant D7).
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogRecord>, Error> {
         let plan = self.shared.lock_state().plan_read(range, bytes_max);
         execute_read_plan(plan)
     }
 
-    /// Returns the position of the record at `index`. This also works for the last purged record. Does not block.
+    /// Returns the position of the record at `index`, or `None` if the log has no such record. The position of the last
+    /// purged record is also available. Does not block.
     pub fn position_at(&self, index: u64) -> Option<Position> {
         self.shared.lock_state().position_at(index)
     }
@@ -245,8 +246,8 @@ impl fmt::Debug for Log {
 }
 
 impl SharedLog {
-    /// Locks the state. The mutex is never poisoned: if the flusher panics while it holds the lock, dropping the
-    /// `Flusher` closes the log.
+    /// Locks the log's state. This mutex does not support poisoning, and does not need it: if the flusher panics while
+    /// it holds the lock, dropping the `Flusher` closes the log.
     pub fn lock_state(&self) -> MutexGuard<'_, LogState> {
         self.state.lock()
     }
@@ -337,8 +338,9 @@ fn read_segment_run(run: &SegmentRun, records: &mut Vec<LogRecord>) -> Result<()
 pub(crate) struct LogState {
     pub accepted: LogMetadata,
     pub queue: VecDeque<QueuedOperation>,
-    /// Set if the committed position has changed since it was last written. The value is the ticket of the operation
-    /// that must be written before the position, which is normally the append of the committed record.
+    /// `Some` if the committed position has changed since it was last written. The value is the ticket (sequence
+    /// number) of the operation that must be written before the position, which is normally the append of the committed
+    /// record.
     pub committed_ticket: Option<u64>,
     pub flushed: LogIndex,
     /// The segments in use, oldest first. The last one is being written.
@@ -349,7 +351,7 @@ pub(crate) struct LogState {
     pub written_bytes: u64,
     /// Index of the first accepted record. Meaningless if the log is empty.
     first_index: u64,
-    /// The records that are not yet durable, each with its ticket.
+    /// The records that are not yet durable, each with the ticket (sequence number) of the operation that appended it.
     pending: VecDeque<(u64, LogRecord)>,
     pending_bytes: u64,
     last_ticket: u64,
@@ -518,7 +520,8 @@ impl LogState {
             return Ok(());
         }
         let is_past_end = self.accepted.last.is_none_or(|last| last.index <= through.index);
-        // A different term at that index means that all later records belong to a conflicting history.
+        // If the record at `through.index` has a different term, all later records belong to a conflicting history and
+        // must be removed too.
         let conflicts = self
             .position_at(through.index)
             .is_some_and(|existing| existing != through);
@@ -535,7 +538,8 @@ impl LogState {
         Ok(())
     }
 
-    /// Returns the position of the record at `index`. This also works for the last purged record.
+    /// Returns the position of the record at `index`, or `None` if the log has no such record. The position of the last
+    /// purged record is also available.
     pub fn position_at(&self, index: u64) -> Option<Position> {
         if let Some(purged) = self.accepted.purged.filter(|purged| purged.index == index) {
             return Some(purged);
@@ -656,7 +660,7 @@ impl LogState {
 }
 
 impl LogOperation {
-    /// Returns the frame to write, if any.
+    /// Returns the frame to write for this operation, or `None` for a barrier.
     pub fn body(&self) -> Option<FrameBody<'_>> {
         match self {
             LogOperation::Entry(record) => Some(record.into()),
@@ -716,7 +720,7 @@ fn out_of_order_error(expected: String, found: Position) -> Error {
 #[derive(Debug, Default)]
 pub(crate) struct LogIndex {
     pub log_metadata: LogMetadata,
-    /// Log index of the first location. Meaningless if there are no locations.
+    /// The log index of the record that `locations[0]` describes. Meaningless if `locations` is empty.
     first_index: u64,
     locations: VecDeque<RecordLocation>,
 }

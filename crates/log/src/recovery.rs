@@ -65,7 +65,8 @@ struct LogReplay {
     /// Segments without a valid first frame.
     blank_segments: Vec<Arc<LogSegment>>,
     tail: Option<ValidTail>,
-    /// Segments that precede a gap. Their records were purged, but a crash lost the renames that retired these files.
+    /// Segments that precede a missing segment. Their records were purged, but a crash lost the renames that removed
+    /// these files from the log.
     stale: Vec<Arc<LogSegment>>,
     /// Set if the predecessor of the oldest segment in `segments` is missing.
     has_gap: bool,
@@ -117,7 +118,8 @@ fn list_files(disk: &dyn LogDisk) -> Result<Vec<SegmentName>, Error> {
     Ok(names.iter().filter_map(|name| SegmentName::parse(name)).collect())
 }
 
-/// Opens the spare segments. Deletes partially created files, and spares that are surplus or have the wrong size.
+/// Opens the spare segments. Deletes partially created files, spares that have the wrong size, and spares in excess of
+/// `spare_segments_max`.
 fn open_spare_segments(
     disk: &dyn LogDisk,
     options: &LogOptions,
@@ -315,7 +317,8 @@ impl LogReplay {
         Ok(())
     }
 
-    /// Classifies each segment as in use, ready or retired.
+    /// Builds the result of recovery by classifying each segment as in use, ready to become the next active segment, or
+    /// no longer needed.
     fn into_recovered(self, spare_segments: Vec<SpareSegment>, generation: u64) -> RecoveredLog {
         let LogReplay {
             index,
@@ -351,7 +354,7 @@ impl LogReplay {
         }
     }
 
-    /// Returns the blank segments that follow the last nonblank segment, oldest first.
+    /// Returns the segments that have no valid first frame and are newer than the last replayed segment, oldest first.
     fn trailing_blank_segments(&self) -> impl Iterator<Item = &Arc<LogSegment>> {
         let newest = self.tail.as_ref().map_or(0, |tail| tail.active.segment.generation());
         self.blank_segments
@@ -448,7 +451,7 @@ pub struct LogCheckReport {
     /// Names of the spare files and partially created files.
     pub spare_segments: Vec<String>,
     /// The position of the last purged record. Like `last`, `committed` and `vote`, this field describes the state
-    /// after the last frame. In a corrupt log, that is the last frame of the last intact part.
+    /// after the last frame that could be replayed. If the log is corrupt, replay restarts after each corrupt part.
     pub purged: Option<Position>,
     /// The position of the last record, or `purged` if the log is empty.
     pub last: Option<Position>,

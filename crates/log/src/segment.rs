@@ -21,12 +21,13 @@
 //! 3. The allocator writes the header for generation 9, fsyncs the file and renames it to `9.log`, which is now ready.
 //!
 //! Invariants:
+//!
 //! * A file is named `.log` only while its header is durable and contains the same generation as its name. Each rename
 //!   is made durable before the next step, so a crash cannot leave a name with the wrong content.
 //! * Generations are never reused. The ready segment has a higher generation than every segment in use.
 //! * A segment is not overwritten while a reader holds a reference to it.
-//! * A failed fsync in the allocator is as fatal as one in the flusher (D5). If a file cannot be created, the allocator
-//!   retries with a new file when the segment is needed.
+//! * A failed fsync in the allocator stops the log, just like a failed fsync in the flusher (invariant D5). If a file
+//!   cannot be created, the allocator retries with a new file when the segment is needed.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -296,8 +297,8 @@ pub(crate) fn decode_record(segment: &Arc<LogSegment>, bytes: &Bytes, offset: u6
     }
 }
 
-/// Passes segments between the flusher and the [`SegmentAllocator`]. The flusher takes ready segments from the pool and
-/// returns obsolete ones for recycling.
+/// Passes segments between the flusher and the [`SegmentAllocator`]. The flusher takes preallocated segments from the
+/// pool and returns obsolete segments for recycling.
 ///
 /// The mutex is never held during I/O.
 #[derive(Default)]
@@ -311,7 +312,8 @@ struct PoolState {
     ready: Option<Arc<LogSegment>>,
     /// Size of the requested segment in bytes.
     requested_bytes: Option<u64>,
-    /// Segments that are no longer part of the log, oldest first. Bounded by the number of segments.
+    /// Segments that are no longer part of the log and are waiting to be recycled or deleted, oldest first. The list
+    /// cannot be longer than the number of segment files.
     retired: Vec<Arc<LogSegment>>,
     /// Why the requested segment could not be created. The request can be retried.
     create_error: Option<Error>,
@@ -335,7 +337,8 @@ pub(crate) struct SpareSegment {
     pub segment: Arc<LogSegment>,
 }
 
-/// Creates, recycles and deletes segments. Runs on its own thread, or inline in the flusher.
+/// Creates, recycles and deletes segments. The allocator either runs on its own thread or is called directly by the
+/// flusher.
 pub(crate) struct SegmentAllocator {
     disk: Arc<dyn LogDisk>,
     segment_pool: Arc<SegmentPool>,
@@ -365,7 +368,7 @@ impl SegmentPool {
         segment_pool
     }
 
-    /// Requests a segment of at least `bytes` bytes, which the flusher needs immediately.
+    /// Requests a segment of at least `bytes` bytes. The flusher calls this when it needs the segment immediately.
     pub fn request(&self, bytes: u64) {
         let mut state = self.state.lock();
         // An earlier failure to create a segment may have been transient, so clear the error and try again.
@@ -507,7 +510,7 @@ impl SegmentAllocator {
         state.fatal_error = recycled.err();
         match allocation {
             None => {}
-            // A larger segment was requested while this one was being allocated.
+            // The new segment is too small, because a larger segment was requested while it was being allocated.
             Some(AllocationResult::Ready(small))
                 if state
                     .requested_bytes

@@ -45,12 +45,12 @@ struct MemDiskState {
 
 #[derive(Debug, Default)]
 struct Faults {
-    /// Number of writes that will still succeed, or `None` for no limit. The next two fields do the same for fsyncs and
-    /// file creations.
+    /// Number of writes that will still succeed, or `None` for no limit. `syncs_left` and `creates_left` are the same
+    /// limits for fsyncs and file creations.
     writes_left: Option<u64>,
     syncs_left: Option<u64>,
     creates_left: Option<u64>,
-    /// If set, fsyncs report success without persisting anything.
+    /// If true, fsyncs report success without persisting anything.
     ignore_syncs: bool,
 }
 
@@ -67,7 +67,7 @@ struct FileContent {
     current: Vec<u8>,
     /// The versions of each sector written since its last fsync, oldest first.
     unflushed: BTreeMap<usize, Vec<Vec<u8>>>,
-    /// Sector versions left behind by a failed fsync. Later fsyncs do not write them.
+    /// The versions of each sector that a failed fsync did not persist. Later fsyncs do not write these versions.
     abandoned: BTreeMap<usize, Vec<Vec<u8>>>,
     /// Offset of the first sector written by the last fsync that wrote anything.
     flushed_from: usize,
@@ -115,17 +115,18 @@ impl MemDisk {
         };
     }
 
-    /// Makes all writes fail after the next `count`. A failed write still writes the first half of its data.
+    /// Lets the next `count` writes succeed, and makes all later writes fail. A failed write still writes the first
+    /// half of its data.
     pub fn fail_writes_after(&self, count: u64) {
         self.0.lock().faults.writes_left = Some(count);
     }
 
-    /// Makes all file and directory fsyncs fail after the next `count`.
+    /// Lets the next `count` file or directory fsyncs succeed, and makes all later fsyncs fail.
     pub fn fail_syncs_after(&self, count: u64) {
         self.0.lock().faults.syncs_left = Some(count);
     }
 
-    /// Makes all file creations fail after the next `count`, as on a full disk.
+    /// Lets the next `count` file creations succeed, and makes all later creations fail, as on a full disk.
     pub fn fail_creates_after(&self, count: u64) {
         self.0.lock().faults.creates_left = Some(count);
     }

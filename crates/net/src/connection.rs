@@ -13,9 +13,10 @@
 //! of idle connections evicts its own older connections, and cannot lock out cluster members.
 //!
 //! Invariants:
-//! * An authenticated connection is never closed in favor of an unauthenticated one.
-//! * Queued frames are bounded in both bytes and count (D12). A slow reader applies backpressure to the sender through
-//!   the socket.
+//!
+//! * An authenticated connection is never closed in favor of an unauthenticated connection.
+//! * Every queue holds a limited number of frames, and a receive queue is also limited in bytes (invariant D12). A slow
+//!   reader applies backpressure to the sender through the socket.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -44,14 +45,15 @@ use crate::{
 };
 
 /// Idle time before the first TCP keepalive probe, and the interval between probes. The connection is closed after
-/// three unanswered probes.
+/// three probes without a response.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long sent data may remain unacknowledged before the kernel closes the connection (the `TCP_USER_TIMEOUT` socket
 /// option).
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Maximum number of authenticated connections. Further connections are closed and counted.
+/// Default limit on the number of authenticated connections. Further connections are closed and counted in
+/// [`ListenerCounters::conn_rejected`].
 pub const CONNECTIONS_MAX: usize = 512;
 
 /// Maximum number of unauthenticated connections, including connections that are still in the handshake.
@@ -120,7 +122,7 @@ impl TcpTransport {
         }
     }
 
-    /// Sets the cluster ID to send in the hello of each connection.
+    /// Sets the cluster ID to send in the hello, which is the first message on each connection.
     pub fn with_cluster(self, cluster: ClusterId) -> Self {
         Self { cluster, ..self }
     }
@@ -143,7 +145,8 @@ impl TcpTransport {
         Ok(spawn_connection(tokio::io::split(socket), channel, keys, address))
     }
 
-    /// Exchanges hellos and authenticates both sides. Returns the keys if the connection's frames are encrypted.
+    /// Exchanges hello messages and authenticates both sides. Returns the encryption keys for a connection on the
+    /// admission channel, and `None` for other channels.
     async fn handshake<S>(&self, socket: &mut S, channel: Channel) -> Result<Option<FrameKeys>, ConnectionError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -204,7 +207,8 @@ fn classify_handshake_error(error: io::Error) -> ConnectionError {
     }
 }
 
-/// Spawns the task that transfers a connection's frames, and returns the connection's duplex.
+/// Spawns the task that transfers a connection's frames, and returns the [`Duplex`] through which the caller sends and
+/// receives them.
 fn spawn_connection<R, W>((reader, writer): (R, W), channel: Channel, keys: Option<FrameKeys>, address: &str) -> Duplex
 where
     R: AsyncRead + Unpin + Send + 'static,
@@ -271,7 +275,7 @@ impl PeerListener {
         })
     }
 
-    /// Sets the cluster ID to send in the hello of each connection.
+    /// Sets the cluster ID to send in the hello, which is the first message on each connection.
     pub fn with_cluster(mut self, cluster: ClusterId) -> Self {
         self.state.cluster = cluster;
         self
@@ -384,7 +388,8 @@ impl ListenerState {
                 let (reader, writer) = socket.into_split();
                 return slot.run(transfer_frames(reader, writer, channel, queues)).await;
             }
-            // Move the socket to the bulk runtime by deregistering it here and registering it there.
+            // Move the socket to the runtime for bulk transfers: `into_std` deregisters it from the current runtime,
+            // and `from_std` registers it with the bulk runtime.
             let socket = socket.into_std()?;
             let transfer = async move {
                 let (reader, writer) = TcpStream::from_std(socket)?.into_split();
@@ -442,8 +447,8 @@ impl ListenerState {
         Ok((channel, queues, slot))
     }
 
-    /// Exchanges hellos and authenticates both sides. The local hello is sent before the version is checked, so that
-    /// the peer can report both version ranges in its error.
+    /// Exchanges hello messages and authenticates both sides. This node sends its hello before it checks the peer's
+    /// protocol version, so that an incompatible peer can report both version ranges in its error.
     async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(&self, socket: &mut S) -> Result<Handshake, ConnectionError> {
         let remote = read_hello(socket).await?;
         let local = Hello {
@@ -506,7 +511,7 @@ struct UnauthenticatedPool(Arc<Mutex<Vec<PoolEntry>>>);
 #[derive(Debug)]
 struct PoolEntry {
     from: IpAddr,
-    /// Signals eviction. The address of this `Arc` also identifies the connection.
+    /// Notified when the connection is evicted. The address of this `Arc` also identifies the connection.
     evict: Arc<Notify>,
 }
 
@@ -525,7 +530,8 @@ impl UnauthenticatedPool {
         let mut entries = self.lock();
         if entries.len() >= UNAUTHENTICATED_CONNECTIONS_MAX {
             let same = |from: IpAddr| entries.iter().filter(|other| other.from == from).count();
-            // `max_by_key` returns the last of several maxima, which is the oldest because the order is reversed.
+            // Evict the oldest connection of the IP address that has the most connections. `max_by_key` returns the
+            // last of several maxima, which is the oldest entry because the iteration is reversed.
             let victim = (0..entries.len()).rev().max_by_key(|at| same(entries[*at].from));
             if let Some(at) = victim {
                 entries.remove(at).evict.notify_one();
@@ -719,7 +725,8 @@ where
     loop {
         while let Some(frame) = decoder.next_frame()? {
             let free = budget.record_frame_and_count_required_slots(frame.len());
-            // Reserving several slots waits until the queue has drained far enough. Only one of them is used.
+            // `reserve_many` waits until `free` slots are available, which means that the queue has drained far enough.
+            // Only one of the reserved slots is used.
             let Ok(mut permits) = incoming.reserve_many(free).await else {
                 return Ok(ReadEnd::Local);
             };

@@ -25,8 +25,8 @@ pub const HELLO_BYTES: usize = 20;
 /// Size of a frame header.
 pub const HEADER_BYTES: usize = 8;
 
-/// The newest protocol version that this release supports. For rolling upgrades, the preceding version is also
-/// supported, if any release used it (D11).
+/// The newest protocol version that this release supports. To allow rolling upgrades, the preceding version is also
+/// supported if any release used it (invariant D11).
 pub const VERSION_NEWEST: u8 = 2;
 
 /// The oldest protocol version that any release has used.

@@ -10,12 +10,15 @@
 //! ```
 //!
 //! Invariants:
+//!
 //! * A frame that fails its checksum or exceeds its channel's size limit closes the connection, and no part of it is
-//!   delivered (D7).
-//! * Memory is allocated in proportion to the bytes received, never according to a claimed length (D12).
+//!   delivered (invariant D7).
+//! * Memory is allocated in proportion to the bytes received, never according to the length that a frame header
+//!   declares (invariant D12).
 //! * Traffic in any other protocol closes the connection and logs one line at debug level.
-//! * With TLS, the peer is verified before any hello or frame is read.
-//! * An unauthenticated peer can use only the admission channel.
+//! * If TLS is enabled, the TLS handshake, including any configured certificate verification, completes before a hello
+//!   or frame is read.
+//! * An unauthenticated peer can use only the admission channel, which carries join and bootstrap requests.
 
 pub mod connection;
 pub mod frame;
@@ -44,7 +47,8 @@ pub use crate::secret::{ClusterSecret, NodeSecrets};
 #[cfg(test)]
 mod tests;
 
-/// Capacity, in frames, of the send queue and the receive queue of a [`Duplex`]. A full queue blocks the sender.
+/// Capacity, in frames, of the send queue and the receive queue of a [`Duplex`]. The bulk channel uses shorter queues.
+/// A full queue blocks the sender.
 pub const QUEUED_FRAMES_MAX: usize = 64;
 
 /// Maximum frame size. A larger frame closes the connection.
@@ -67,11 +71,12 @@ pub enum Channel {
     Append = 2,
     /// Snapshots.
     Bulk = 3,
-    /// RPCs between cluster members: forwarded operations, joins and node descriptions. Served by `cluster`, not by the
-    /// store.
+    /// RPCs between cluster members: forwarded operations, joins and node descriptions. The `cluster` crate serves this
+    /// channel, rather than the store.
     Service = 4,
     /// Join and bootstrap requests between nodes that do not share a cluster yet. This is the only channel that accepts
-    /// unauthenticated peers, whose connections are closed after a few seconds. Served by `cluster`, not by the store.
+    /// unauthenticated peers, whose connections are closed after a few seconds. The `cluster` crate serves this
+    /// channel, rather than the store.
     Admission = 5,
 }
 
@@ -178,7 +183,7 @@ impl BoundPort {
         addresses.sort_by_key(SocketAddr::is_ipv6);
         if let Some(any) = addresses.first().filter(|address| address.ip().is_unspecified()) {
             match bind_dual_stack(any.port()) {
-                // IPv6 is unavailable, so fall back to a plain bind.
+                // IPv6 is probably unavailable, so fall back to binding the address as given.
                 Err(error) if error.kind() != io::ErrorKind::AddrInUse => {}
                 bound => return bound.map(Self),
             }
@@ -198,7 +203,8 @@ impl BoundPort {
         // Setting keepalive fails if the client has already disconnected. Ignore the error, because the first read will
         // report the disconnect.
         SockRef::from(&stream).set_tcp_keepalive(&keepalive).ok();
-        // A dual-stack socket reports IPv4 clients as mapped addresses such as `::ffff:127.0.0.1`.
+        // A dual-stack socket reports IPv4 clients as mapped addresses such as `::ffff:127.0.0.1`. Convert these
+        // addresses back to IPv4.
         Ok((stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())))
     }
 
@@ -221,9 +227,9 @@ fn bind_dual_stack(port: u16) -> io::Result<TcpListener> {
 #[cfg(debug_assertions)]
 const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
 
-/// Returns the number of releases by which this process pretends to be newer than it is, so that tests can run
-/// mixed-version clusters (D11). Tests set the value in `QUORLITE_TEST_RELEASES_AHEAD`. `scripts/nomutations` verifies
-/// that release builds do not contain this code.
+/// Returns how many releases ahead of its real version this process simulates being, so that tests can run
+/// mixed-version clusters (invariant D11). Tests set the number in the `QUORLITE_TEST_RELEASES_AHEAD` environment
+/// variable. `scripts/nomutations` verifies that release builds do not contain this code.
 #[cfg(debug_assertions)]
 fn simulated_release_offset() -> u8 {
     static RELEASES: LazyLock<u8> = LazyLock::new(|| {

@@ -78,7 +78,8 @@ struct SharedSecrets {
     generated: RwLock<Option<ClusterSecret>>,
 }
 
-/// One end of a connection. Proofs include the side, which prevents reflection attacks.
+/// One end of a connection. Each proof covers the side that sent it, so an attacker cannot authenticate by echoing a
+/// node's own proof (a reflection attack).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Side {
     Dialer = 1,
@@ -90,7 +91,8 @@ impl ClusterSecret {
     ///
     /// # Errors
     ///
-    /// The [`SecretFileError`] never includes the file's content.
+    /// Fails if the file cannot be read or the secret is too short. The [`SecretFileError`] never includes the file's
+    /// content.
     pub fn read(path: &Path) -> Result<Self, SecretFileError> {
         let invalid = |what: String| SecretFileError {
             path: path.display().to_string(),
@@ -104,7 +106,7 @@ impl ClusterSecret {
         })
     }
 
-    /// Creates a secret from `bytes`, or returns `None` if it would be too short.
+    /// Creates a secret from `bytes`, or returns `None` if `bytes` is shorter than [`SECRET_BYTES_MIN`].
     pub fn new(bytes: &[u8]) -> Option<Self> {
         (bytes.len() >= SECRET_BYTES_MIN).then(|| Self(bytes.into()))
     }
@@ -270,11 +272,12 @@ pub(crate) struct PendingProof {
 }
 
 impl PendingProof {
-    /// Sends the listener's key, then receives and verifies the dialer's proofs. `remote` is the dialer's hello.
+    /// Sends the listener's public key, then receives and verifies the dialer's proofs. `remote` is the dialer's hello
+    /// message.
     ///
     /// # Errors
     ///
-    /// The same as for [`authenticate_as_dialer`].
+    /// Returns the same errors as [`authenticate_as_dialer`] if authentication fails.
     pub async fn receive<S>(
         secrets: &NodeSecrets,
         channel: Channel,
@@ -315,7 +318,8 @@ impl PendingProof {
         self.shared_secret.is_some()
     }
 
-    /// Notifies the dialer that the connection limit has been reached. Returns the error that closes the connection.
+    /// Notifies the dialer that the connection limit has been reached. Returns the error that the caller should report
+    /// when it closes the connection.
     pub async fn reject<S: AsyncWrite + Unpin>(self, socket: &mut S) -> ConnectionError {
         match socket.write_all(&TOO_MANY_CONNECTIONS_MARKER).await {
             Ok(()) => ConnectionError::TooManyConnections,

@@ -63,15 +63,15 @@ pub enum Error {
     /// A file cannot be read.
     #[error("could not read {path}: {source}")]
     Read {
-        /// The file.
+        /// The path of the file that could not be read.
         path: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A file does not contain the expected PEM object.
     #[error("{path} does not contain a {what} in PEM format")]
     Missing {
-        /// The file.
+        /// The path of the file that was read.
         path: PathBuf,
         /// The object that was expected in the file.
         what: &'static str,
@@ -81,7 +81,7 @@ pub enum Error {
     Unusable {
         /// The certificate file.
         path: PathBuf,
-        /// The cause.
+        /// The underlying rustls error.
         source: rustls::Error,
     },
     /// The key type is not supported.
@@ -90,7 +90,7 @@ pub enum Error {
          ecparam -name prime256v1 -genkey -noout`"
     )]
     UnsupportedKey {
-        /// The file.
+        /// The path of the file that contains the unsupported key.
         path: PathBuf,
         /// A description of the key.
         what: &'static str,
@@ -111,14 +111,14 @@ pub struct TlsOptions {
     pub ca: Option<PathBuf>,
     /// Whether clients must present a trusted certificate (mutual TLS).
     pub verifies_clients: bool,
-    /// The common name that a client's certificate must have.
+    /// The common name that a client's certificate must have, or `None` to accept any name.
     pub common_name: Option<String>,
 }
 
 /// How a node verifies the certificates of the peers that it dials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerVerification {
-    /// Accept any certificate.
+    /// Accept any certificate without verifying its issuer or name.
     Disabled,
     /// Require a trusted certificate for the dialed host.
     DialedHost,
@@ -137,7 +137,7 @@ pub struct Acceptor {
 #[derive(Clone, Debug)]
 pub struct Connector {
     config: Arc<ClientConfig>,
-    /// The server name to verify instead of the dialed host.
+    /// The name that a server's certificate must be valid for, or `None` to use the dialed host.
     name: Option<ServerName<'static>>,
 }
 
@@ -302,7 +302,7 @@ fn crypto_provider() -> Arc<CryptoProvider> {
 pub struct TrustStore {
     /// Trust anchors for server certificates.
     roots: Arc<RootCertStore>,
-    /// Verifies client certificates, or `None` if there are no CAs.
+    /// The verifier for client certificates, or `None` if there are no CAs.
     clients: Option<Arc<dyn ClientCertVerifier>>,
     /// The certificates in the CA file. A peer that presents one of them is trusted without chain validation. This is
     /// needed because `openssl req -x509` creates a self-signed certificate that serves as both CA and server
@@ -358,7 +358,7 @@ impl TrustStore {
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), crypto_provider());
         Self {
             roots,
-            // This fails only if there are no CAs.
+            // Building the verifier fails only if there are no CAs.
             clients: clients.build().ok(),
             ca_certificates: listed,
         }
@@ -523,7 +523,8 @@ impl ResolvesClientCert for Certificate {
 /// Returns a certificate's expiry time in seconds since the Unix epoch, or `u64::MAX` if it cannot be determined.
 ///
 /// rustls has no accessor for the expiry time, but includes it in the error for an expired certificate. This function
-/// therefore verifies the certificate as of the latest possible time.
+/// therefore verifies the certificate as of the latest possible time, and reads the expiry time from the resulting
+/// error.
 pub(crate) fn expires_at_s(pair: &CertifiedKey) -> u64 {
     let end_of_time = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
     let result = pair
@@ -577,8 +578,8 @@ pub(crate) fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<Certified
     }
 }
 
-/// Checks that the private key matches the certificate. X.509 version 1 certificates are checked here, because rustls
-/// cannot parse them.
+/// Checks that the private key matches the certificate. For an X.509 version 1 certificate, this function compares the
+/// public keys itself, because rustls cannot parse such certificates.
 fn check_keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
     match public_key_of_version_1(pair.end_entity_cert()?) {
         Some(certified_key) if pair.key.public_key().is_some_and(|own| own == certified_key) => Ok(()),
@@ -620,7 +621,7 @@ struct WrongCommonName {
 struct PeerVerifier {
     /// The trusted CAs, or `None` to accept any issuer.
     authorities: Option<Arc<TrustStore>>,
-    /// The common name that a certificate must have.
+    /// The common name that a certificate must have, or `None` to accept any name.
     common_name: Option<String>,
     algorithms: WebPkiSupportedAlgorithms,
 }

@@ -187,8 +187,8 @@ impl RollingRestart {
         response.text()
     }
 
-    /// Waits until the cluster is healthy enough to restart a node, and returns its members. Prints the reason for
-    /// waiting whenever that reason changes.
+    /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
+    /// Prints the reason for waiting whenever that reason changes.
     fn wait_until_healthy(&mut self) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
@@ -290,7 +290,7 @@ fn next_to_restart<'m>(members: &'m [Member], remaining: &BTreeSet<String>) -> O
     candidates.min_by_key(|member| (member.leader, member.voter))
 }
 
-/// Returns the host in `http://host:port`.
+/// Returns the host part of a URL of the form `http://host:port`, without the brackets around an IPv6 address.
 fn url_host(url: &str) -> &str {
     let authority = url.split_once("://").map_or(url, |(_, authority)| authority);
     let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
@@ -394,8 +394,8 @@ fn parse_setting(assignment: &str) -> Result<(&'static str, bool), Error> {
     }
 }
 
-/// Reports the existing rows that violate foreign keys. Enabling enforcement only affects later writes, so SQLite does
-/// not detect these rows itself.
+/// Reports, for each table, how many existing rows violate a foreign key constraint. This check is needed because
+/// SQLite does not check existing rows when foreign key enforcement is enabled. It checks only later writes.
 fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
     let response = client
         .send(&OutgoingRequest::post(

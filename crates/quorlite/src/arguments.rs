@@ -148,8 +148,8 @@ impl CliArgs {
             let attached = tail
                 .strip_prefix('=')
                 .or((flag.value.is_some() && !tail.is_empty()).then_some(tail));
-            // A value consumes the rest of the argument. Only boolean flags can be followed by more letters, as in
-            // `-iv`.
+            // If the flag has a value, the rest of the argument is that value, so there are no more flags to parse.
+            // Only a boolean flag can be followed by more flag letters, as in `-iv`.
             let consumes_rest = attached.is_some() || flag.value.is_some();
             self.store_value(flag, attached, rest)?;
             if consumes_rest {
@@ -255,7 +255,7 @@ fn generate_man_page() -> String {
     let mut text = format!(
         ".TH QUORLITE 1 \"\" \"quorlite {}\" \"User Commands\"\n\
          .SH NAME\nquorlite \\- shell for Quorlite and rqlite clusters\n\
-         .SH SYNOPSIS\n.B quorlite\n[\\fIOPTIONS\\fR]\n.br\n.B quorlite bench\n\\fIWORK\\fR [\\fIOPTIONS\\fR]\n\
+         .SH SYNOPSIS\n.B quorlite\n[\\fIOPTIONS\\fR]\n.br\n.B quorlite bench\n\\fIWORKLOAD\\fR [\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite proxy\n[\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite rolling\\-restart\n[\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite run\n[\\fIOPTIONS\\fR] \\-\\- \\fICOMMAND\\fR\n\
@@ -315,7 +315,8 @@ fn escape_roff(text: &str) -> String {
     }
 }
 
-/// Returns the completion candidates for a flag's value, separated by spaces.
+/// Returns the possible values of `flag` for shell completion, separated by spaces. Returns `None` if the flag does not
+/// have a fixed set of values.
 fn value_choices(flag: &CliFlag) -> Option<String> {
     match flag.value? {
         "MODE" => Some(OUTPUT_MODE_NAMES.join(" ")),

@@ -55,15 +55,16 @@ pub enum Error {
     /// The command line is invalid.
     #[error("{0}")]
     Usage(String),
-    /// The benchmark's tables could not be created or populated.
+    /// The benchmark could not connect to a node, or could not create or populate its tables.
     #[error("could not prepare the benchmark tables at {address}: {failure}")]
     Setup {
-        /// The node that received the request.
+        /// The node addresses given to the benchmark, separated by commas.
         address: String,
-        /// The cause.
+        /// The failure of the underlying request.
         failure: bench::BenchFailure,
     },
-    /// `quorlite bench --verify` could not count the acknowledged writes in the database.
+    /// After the run, `quorlite bench` could not drain the write queues or could not count the acknowledged rows for
+    /// `--verify`.
     #[error("could not count the acknowledged writes: {0}")]
     Verify(bench::BenchFailure),
 }

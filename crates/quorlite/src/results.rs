@@ -33,9 +33,9 @@ pub struct ResultSummary {
     pub is_table: bool,
     /// Column names.
     pub columns: Vec<String>,
-    /// Column types in lower case; empty if unknown.
+    /// The type of each column in lower case. An unknown type is an empty string.
     pub types: Vec<String>,
-    /// The statement's error, which may follow some rows.
+    /// The statement's error message. A statement can fail after it has already returned some rows.
     pub error: Option<String>,
     /// Number of rows that a write changed.
     pub rows_affected: i64,

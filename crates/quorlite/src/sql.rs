@@ -75,7 +75,8 @@ pub fn quote_identifier(name: &str) -> String {
     }
 }
 
-/// Formats `text` as a string literal. A NUL character would terminate the SQL, so it is concatenated as `char(0)`.
+/// Formats `text` as a SQL string literal. A NUL character would terminate the SQL text, so a string that contains one
+/// is written as a concatenation, e.g. `('a'||char(0)||'b')`.
 pub fn quote_literal(text: &str) -> String {
     let quoted = format!("'{}'", text.replace('\'', "''"));
     if quoted.contains('\0') {
@@ -201,8 +202,9 @@ const BEGIN_MODIFIERS: &[&str] = &[
 
 /// Classifies `statement` if it is a transaction control statement.
 ///
-/// Returns `None` for a trigger definition, and for a COMMIT or ROLLBACK that runs into the next statement because a
-/// semicolon is missing. SQLite rejects the latter as a syntax error.
+/// Returns `None` for any other statement, including a trigger definition that contains `BEGIN`. Also returns `None`
+/// for a COMMIT or ROLLBACK that is followed by extra text, e.g. because the semicolon before the next statement is
+/// missing. SQLite rejects such a statement as a syntax error.
 pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'_>> {
     let mut words = words(statement);
     let first = words.next()?.to_ascii_uppercase();
@@ -214,7 +216,8 @@ pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'
         }
         // SQLite allows a name after TRANSACTION and ignores it.
         rest.next_if(|word| is_after_transaction && !is_keyword(word));
-        // The longest valid remainder is `TO SAVEPOINT name`, so a fourth word is enough to detect extra text.
+        // The longest valid remainder of the statement has three words (`TO SAVEPOINT name`), so reading a fourth word
+        // is enough to detect extra text.
         rest.take(4).collect()
     };
     match first.as_str() {
@@ -271,13 +274,13 @@ pub fn transaction_mode(statement: &str) -> &'static str {
         Some("IMMEDIATE" | "EXCLUSIVE") => "write",
         Some("CONCURRENT") => "concurrent",
         Some("READONLY") => "read",
-        // PostgreSQL syntax.
+        // `BEGIN READ ONLY` is PostgreSQL's syntax for a read-only transaction.
         _ if words.windows(2).any(|pair| pair == ["READ", "ONLY"]) => "read",
         _ => "deferred",
     }
 }
 
-/// If `statement` sets a PRAGMA that affects later statements, returns the PRAGMA's name.
+/// If `statement` sets one of the `SESSION_PRAGMAS`, returns the PRAGMA's name in lower case.
 pub fn session_pragma_name(statement: &str) -> Option<String> {
     let words: Vec<&str> = words(statement).take(5).collect();
     let ([pragma, name, "=" | "(", ..] | [pragma, _, ".", name, "=" | "("]) = words.as_slice() else {
@@ -323,7 +326,8 @@ pub fn looks_like_query(text: &str) -> bool {
         .all(|statement| starts_with_keyword(statement, &QUERY_KEYWORDS))
 }
 
-/// Returns whether `statement` is a query. Excludes PRAGMA assignments and `WITH` statements that write.
+/// Returns whether `statement` appears to be read-only, based on its tokens. Unlike [`looks_like_query`], returns false
+/// for a PRAGMA that contains `=` and for a `WITH` statement that writes.
 pub fn is_read_only(statement: &str) -> bool {
     let changes = |word| is_one_of(word, &["INTO", "UPDATE", "DELETE"]);
     let is_setting = starts_with_keyword(statement, &["PRAGMA"]) && words(statement).any(|word| word == "=");
@@ -421,7 +425,7 @@ pub fn parse_error_subject(message: &str) -> Option<ErrorSubject<'_>> {
         return Some(ErrorSubject::Column(column));
     }
     let (what, name) = message.split_once(": ")?;
-    // SQLite appends a hint after some names.
+    // SQLite sometimes appends ` - ` and a hint to the name. Remove the hint.
     let name = name.split(" - ").next().unwrap_or(name);
     let bare = name.rsplit('.').next().unwrap_or(name);
     match what {
@@ -490,14 +494,14 @@ pub enum TokenKind {
     Space,
     /// `-- …` or `/* … */`.
     Comment {
-        /// The comment is unterminated.
+        /// Whether the closing `*/` is missing.
         is_unterminated: bool,
     },
     /// A keyword or an unquoted identifier.
     Word,
     /// A string literal, or an identifier in `"…"`, `` `…` `` or `[…]`.
     Quoted {
-        /// The closing quote is missing.
+        /// Whether the closing quote is missing.
         is_unterminated: bool,
     },
     /// A number.
@@ -518,7 +522,7 @@ pub struct Token {
 }
 
 impl Token {
-    /// Returns the token's text.
+    /// Returns the part of `text` that this token covers. `text` must be the string that was tokenized.
     pub fn text<'t>(&self, text: &'t str) -> &'t str {
         &text[self.start..self.end]
     }
@@ -576,7 +580,8 @@ fn is_word_character(c: char) -> bool {
     c.is_ascii_alphabetic() || c == '_' || c == '$' || !c.is_ascii()
 }
 
-/// Scans a quoted token up to the closing character `end`. Doubling `end` escapes it, except in brackets.
+/// Scans the quoted token at the start of `rest` up to its closing character `end`, and returns the token's kind and
+/// length in bytes. Two consecutive `end` characters are an escape for one, except inside `[…]`.
 fn scan_quoted(rest: &str, end: char) -> (TokenKind, usize) {
     let mut at = 1;
     while let Some(found) = rest[at..].find(end) {

@@ -25,7 +25,7 @@ use store::environment::{Clock, Environment, HostMachine, Random, Runner, open_l
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// The same allocator as the server.
+/// Use the same allocator as the server, so that the instruction count is representative.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -53,7 +53,8 @@ impl Dial for NoPeers {
     }
 }
 
-/// A deterministic clock that advances by one microsecond per reading, and reports that log flushes take no time.
+/// A deterministic clock that advances by one microsecond each time it is read, and that adds no simulated delay to log
+/// flushes.
 struct CountingClock(AtomicU64);
 
 impl Clock for CountingClock {
@@ -78,7 +79,7 @@ impl Random for CountingRandom {
 #[derive(Clone, Copy)]
 struct Workload {
     target: &'static str,
-    /// Builds the body of the nth request.
+    /// Builds the body of a request from the request's sequence number.
     body: fn(u64) -> String,
     clients: u64,
 }
@@ -225,7 +226,8 @@ impl Client {
                 self.is_chunked = contains_bytes(&self.buffer, b"chunked");
             }
         }
-        // Searching every response would inflate the instruction count.
+        // Search only a sample of the responses for an error, because searching every response would inflate the
+        // instruction count.
         self.response_count += 1;
         let is_checked = self.response_count.is_multiple_of(ERROR_CHECK_INTERVAL);
         let is_success =

@@ -62,9 +62,9 @@ pub struct HttpConfig {
     pub tls: Option<tls::TlsOptions>,
     /// Comma-separated origins that are allowed to make cross-origin (CORS) requests.
     pub allow_origin: Option<String>,
-    /// Whether write requests run in one transaction by default.
+    /// Whether all statements of a write request run in one transaction by default.
     pub atomic_requests: bool,
-    /// Maximum size of a request body. Does not apply to database loads.
+    /// Maximum size of a request body in bytes. Does not apply to loading a SQLite file or SQL dump.
     pub body_bytes_max: usize,
 }
 
@@ -421,8 +421,8 @@ fn reject_if(is_invalid: bool, reason: impl Into<String>) -> CheckResult {
     }
 }
 
-/// Rejects an explicit zero or negative value for the reap timeouts, after which unreachable nodes are removed from the
-/// cluster.
+/// Rejects an explicit zero or negative value for the reap timeouts. A reap timeout is how long a node may be
+/// unreachable before it is automatically removed from the cluster.
 fn check_reap_timeouts(parsed: &ParsedArgs) -> CheckResult {
     for name in ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] {
         let is_non_positive = matches!(parsed.explicit_value(name), Some(FlagValue::Duration(ns)) if *ns <= 0);
@@ -561,7 +561,8 @@ fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
             format!("-join entry \"{entry}\" must be host:port"),
         )?;
     }
-    // With `-bootstrap-expect`, all nodes share one `-join` list, so it may include this node.
+    // Reject a `-join` list that contains this node's own address, unless `-bootstrap-expect` is set. With that flag,
+    // all nodes typically share one list, which then includes this node.
     let own_addresses = [
         parsed.text("raft-addr"),
         NodeIdentity::from_args(parsed).raft_advertised,

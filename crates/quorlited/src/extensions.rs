@@ -22,7 +22,8 @@ const LIBRARIES_TOTAL_BYTES_MAX: u64 = 1 << 30;
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 
-/// The hint that ends the error for an archive that contains a directory.
+/// The hint that is appended to the error message if an archive contains a directory or another entry that is not a
+/// regular file.
 const FLAT_ARCHIVE_HINT: &str = "all libraries must be at the top level of the archive";
 
 /// Copies shared libraries into `dir`, and keeps track of them by file name.

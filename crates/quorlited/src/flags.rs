@@ -79,7 +79,8 @@ pub fn parse<I: IntoIterator<Item = String>>(args: I) -> Result<ParsedArgs, Flag
         let flag = find_flag(name)?;
         let value = match (flag.kind, attached) {
             (_, Some(value)) => value,
-            // A boolean flag never consumes the next argument: in `-fk false`, `false` is positional.
+            // A boolean flag never consumes the next argument. For example, in `-fk false`, the word `false` is a
+            // positional argument.
             (FlagType::Bool, None) => "true".to_owned(),
             (FlagType::Text | FlagType::Int | FlagType::Uint | FlagType::Duration, None) => args
                 .next()
@@ -295,7 +296,8 @@ pub enum FlagSupport {
     /// The flag is accepted and validated but has no effect, for the given reason. Setting the flag logs a warning at
     /// startup.
     Ignored(&'static str),
-    /// The named feature is not implemented. Startup fails unless the value is the default, zero or empty.
+    /// The flag enables a feature that is not implemented, and the string names that feature. Startup fails unless the
+    /// flag's value is the default, false, zero or empty.
     Unsupported(&'static str),
 }
 
@@ -490,7 +492,7 @@ Examples:
                                                      add a node to the cluster that host1 belongs to
 ";
 
-/// The hint that ends a usage error.
+/// The hint that is printed after a usage error.
 pub const HELP_HINT: &str = "Run quorlited -h to list all flags.";
 
 /// Returns the output for `quorlited help` or `quorlited version`, which users often try instead of `-h` and

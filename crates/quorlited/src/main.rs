@@ -55,7 +55,7 @@ fn main() -> ExitCode {
 
 fn run_server(config: Config) -> anyhow::Result<()> {
     process::start_logging(&config.log_level)?;
-    // Any runtime thread may run SQLite, so all of them need a large stack.
+    // Any of the Tokio runtime's threads may run SQLite, which needs a large stack for deeply nested statements.
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
     let result = runtime.block_on(server::run_quorlited(config));

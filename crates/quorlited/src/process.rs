@@ -83,8 +83,8 @@ impl Random for SplitMix64 {
     }
 }
 
-/// Upper bound on the number of file descriptors that [`FileDescriptorBudget`] distributes. It applies if the real open
-/// file limit is huge or unlimited. No machine can handle this many connections.
+/// Upper bound on the number of file descriptors that [`FileDescriptorBudget`] distributes. It applies if the process's
+/// open file limit is higher or unlimited, and is far more than a node needs in practice.
 const OPEN_FILES_MAX: usize = 1 << 24;
 
 /// Divides the process's file descriptor limit among the server's components.
@@ -120,7 +120,7 @@ pub fn raise_open_file_limit() -> FileDescriptorBudget {
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
         warn!(%error, "could not raise the open file limit");
     }
-    // `None` means unlimited.
+    // `getrlimit` returns `None` if there is no limit.
     FileDescriptorBudget::from_limit(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
 }
 
@@ -214,8 +214,8 @@ pub const SIGTERM: &str = "SIGTERM";
 
 /// Handlers for the graceful shutdown signals, SIGTERM and SIGINT.
 pub struct ShutdownSignals {
-    /// The crash guard is notified of each signal, so that the next startup does not mistake the exit for a crash
-    /// caused by the log entry that was being applied.
+    /// Records that the process is exiting intentionally. It is notified of each signal, so that the next startup does
+    /// not mistake the exit for a crash caused by the log entry that was being applied.
     guard: Arc<CrashGuard>,
     terminate: Signal,
     interrupt: Signal,
@@ -297,8 +297,8 @@ pub fn redacted_command_line() -> Vec<String> {
     args.map(redact_argument).collect()
 }
 
-/// Redacts the secrets in one command-line argument. Secrets occur only in inline JSON, as for `-disco-config`. The
-/// JSON is either the whole argument or follows `-flag=`.
+/// Redacts the secrets in one command-line argument. Only inline JSON, such as the value of `-disco-config`, is
+/// searched for secrets. The JSON is either the whole argument or follows `-flag=`.
 fn redact_argument(arg: String) -> String {
     let (flag, json) = arg.split_at(arg.find('{').unwrap_or(arg.len()));
     if json.is_empty() {
@@ -309,13 +309,14 @@ fn redact_argument(arg: String) -> String {
             redact_json(&mut config);
             format!("{flag}{config}")
         }
-        // Invalid JSON may still contain a secret, so redact all of it. Startup will fail and report the position of
-        // the error.
+        // Invalid JSON may still contain a secret, so redact all of it. If the argument is an invalid `-disco-config`,
+        // the startup error reports the position of the syntax error.
         Err(_) => format!("{flag}{REDACTED_PLACEHOLDER}"),
     }
 }
 
-/// Redacts secrets recursively. References to environment variables, such as `$CONSUL_TOKEN`, are kept.
+/// Replaces the string values of [`SECRET_JSON_KEYS`] with a placeholder, at any nesting depth. References to
+/// environment variables, such as `$CONSUL_TOKEN`, are kept.
 fn redact_json(config: &mut Value) {
     match config {
         Value::Object(members) => {

@@ -73,7 +73,7 @@ pub enum ServerError {
     System {
         /// The operation that failed.
         operation: &'static str,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The users file could not be loaded.
@@ -89,15 +89,15 @@ pub enum ServerError {
         address: String,
         /// The flag that sets the address.
         flag: &'static str,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A certificate, key or CA file could not be loaded.
     #[error("could not configure TLS for the {port}: {source}")]
     Tls {
-        /// The port's description, e.g. `HTTP API`.
+        /// A description of the port whose TLS configuration failed, e.g. `HTTP API`.
         port: &'static str,
-        /// The cause.
+        /// The underlying TLS error.
         source: net::tls::Error,
     },
     /// `raft/peers.json` is invalid or could not be accessed.
@@ -118,13 +118,15 @@ pub enum ServerError {
     /// The node could not join, bootstrap or leave a cluster.
     #[error("{}", error_chain(.0))]
     Cluster(#[from] cluster::Error),
-    /// The named shutdown signal arrived during startup, before the node had opened its store and joined a cluster.
+    /// A shutdown signal arrived during startup, before the node had opened its store and joined a cluster. Contains
+    /// the name of the signal.
     #[error("received {0} before this node joined a cluster")]
     Interrupted(&'static str),
-    /// The named task panicked, and the server cannot run without it.
+    /// A task that the server cannot run without has panicked. Contains the name of the task.
     #[error("the {0} panicked; this is a bug (see the panic message above)")]
     Panicked(&'static str),
-    /// The node stopped itself to protect data, e.g. after a failed fsync. Contains the reason.
+    /// The node stopped itself to protect data, e.g. after a failed fsync, or the `-auto-restore` task panicked or was
+    /// cancelled. Contains the reason.
     #[error("node stopped to protect data: {0}")]
     Stopped(String),
 }
@@ -215,14 +217,15 @@ pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
         error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
         task = wait_for_fatal_panic() => StopReason::Failed(ServerError::Panicked(task)),
     };
-    // Mark this exit as intentional in the crash guard, even after a failure. Otherwise the next startup would count
-    // the exit as a crash caused by the log entry that is currently being applied.
+    // Record that this exit is intentional, even after a failure. Otherwise, the crash guard would count the exit at
+    // the next startup as a crash caused by the log entry that is currently being applied.
     crash_guard.expect_exit();
     signals.ignore_further_signals();
     running.shutdown(reason, config.shutdown).await
 }
 
-/// Derives the limits on file descriptors, memory and disk space from the machine, and applies them.
+/// Applies the resource limits: the file descriptor and memory limits, which are derived from the machine, and the disk
+/// space reserve, which is derived from `-disk-watermark`.
 fn apply_resource_limits(config: &mut Config) -> FileDescriptorBudget {
     let fd_budget = raise_open_file_limit();
     config.store.limits.entry_memory_max = store::configure_memory(memory_limit_bytes());
@@ -284,7 +287,7 @@ async fn open_store(
 
 /// The reason why the server is stopping.
 enum StopReason {
-    /// The named signal requested a graceful shutdown.
+    /// A signal requested a graceful shutdown. Contains the name of the signal.
     Signal(&'static str),
     /// A fatal error occurred.
     Failed(ServerError),
@@ -332,7 +335,8 @@ impl RunningServer {
         info!(signal = name, "stopping");
         process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
-        // Give load balancers time to notice the failing `/readyz`. The delay is skipped for SIGINT (Ctrl-C).
+        // `/readyz` now fails. After SIGTERM, keep serving for a while so that load balancers can notice the failure
+        // and stop routing to this node. The delay is skipped for SIGINT (Ctrl-C).
         if name == SIGTERM {
             tokio::time::sleep(shutdown.delay).await;
         }
@@ -365,7 +369,8 @@ impl RunningServer {
         self.inter_node.abort();
         let closed = tokio::time::timeout(STORE_CLOSE_TIMEOUT, self.node.shutdown());
         if closed.await.is_err() {
-            // Exiting now is equivalent to a crash, which is safe because committed entries are in the log.
+            // Exit without waiting for the store. This is equivalent to a crash, which is safe because committed
+            // entries are durable in the Raft log and are replayed at the next startup.
             warn!(after = ?STORE_CLOSE_TIMEOUT, "timed out closing the database; unapplied entries will be replayed from the Raft log at the next \
                  startup");
         }
@@ -732,7 +737,8 @@ struct BackgroundTask {
 }
 
 impl BackupConfigs {
-    /// Reads the `-auto-backup` and `-auto-restore` configuration files, skipping a flag that is not set.
+    /// Reads the `-auto-backup` and `-auto-restore` configuration files. A configuration is `None` if its flag is not
+    /// set.
     fn read(files: &BackupConfigPaths) -> Result<Self, backup::Error> {
         Ok(Self {
             backup: files.backup.as_deref().map(AutoBackup::read).transpose()?,

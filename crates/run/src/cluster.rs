@@ -24,9 +24,10 @@ pub type ClientFactory = dyn Fn() -> Result<reqwest::Client, String> + Send + Sy
 
 /// How to connect to the cluster.
 pub struct ClusterAccess {
-    /// URL of each node, with a trailing slash. Discovered nodes are appended.
+    /// The base URL of each known node, with a trailing slash. [`ClusterClient::discover_nodes`] appends the nodes that
+    /// it finds.
     pub nodes: Mutex<Vec<String>>,
-    /// User name and password.
+    /// The user name and password for HTTP basic authentication, if any.
     pub user: Option<(String, String)>,
     /// Creates an HTTP client with the user's TLS settings. Each [`ClusterClient`] calls this function once.
     pub create_client: Box<ClientFactory>,
@@ -52,7 +53,8 @@ pub type JsonStatement = Value;
 /// A result row.
 pub type JsonRow = Vec<Value>;
 
-/// A client for the cluster. It sends requests to one node, and switches to the next node after a failure.
+/// A client for the cluster. It keeps sending requests to the same node, and switches to the next node if that node
+/// does not respond or cannot serve a request.
 pub struct ClusterClient {
     access: Arc<ClusterAccess>,
     http: reqwest::Client,
@@ -97,7 +99,8 @@ impl ClusterClient {
         self.send_statements("db/execute?transaction&run", statements)
     }
 
-    /// Runs linearizable queries on one snapshot, without retrying.
+    /// Runs queries with linearizable consistency in one read transaction, without retrying. Returns the rows of each
+    /// query.
     pub fn query(&self, statements: &[JsonStatement]) -> Result<Vec<Vec<JsonRow>>, ClusterError> {
         let mut results = self.send_statements("db/query?transaction&run&level=linearizable", statements)?;
         let rows = results.iter_mut().map(|result| match result["values"].take() {
@@ -107,12 +110,15 @@ impl ClusterClient {
         Ok(rows.collect())
     }
 
-    /// Like [`ClusterClient::query`], but retries until a node responds. Never returns [`ClusterError::Unknown`].
+    /// Like [`ClusterClient::query`], but retries until a node returns a conclusive response. Never returns
+    /// [`ClusterError::Unknown`].
     pub fn query_with_retry(&self, statements: &[JsonStatement]) -> Result<Vec<Vec<JsonRow>>, ClusterError> {
         with_retry(|| self.query(statements))
     }
 
-    /// Adds the addresses of all cluster members to the known nodes, so that requests can fail over to them.
+    /// Requests the list of cluster members and adds their URLs to the known nodes, so that requests can fail over to
+    /// them. Skips members whose URL scheme differs from the scheme of the first known node. Adds nothing if the
+    /// request fails.
     pub fn discover_nodes(&self) {
         let Ok((StatusCode::OK, body)) = self.send_request("nodes?ver=2&nonvoters&timeout=1s", None) else {
             return;
@@ -201,8 +207,8 @@ impl ClusterClient {
     }
 }
 
-/// Retries `request` with exponential backoff until a node responds. Logs a message once the backoff reaches
-/// [`BACKOFF_MAX`]. Never returns [`ClusterError::Unknown`].
+/// Calls `request` repeatedly, with exponential backoff, for as long as it fails with [`ClusterError::Unknown`]. That
+/// error is therefore never returned. Logs a message when the backoff first reaches [`BACKOFF_MAX`].
 pub fn with_retry<T>(mut request: impl FnMut() -> Result<T, ClusterError>) -> Result<T, ClusterError> {
     let mut backoff = BACKOFF_MIN;
     let mut is_logged = false;
@@ -246,7 +252,7 @@ pub fn encode_blob(bytes: &[u8]) -> Value {
     Value::String(text)
 }
 
-/// Decodes a base64 BLOB in a result.
+/// Decodes a BLOB value from a query result, in which the server encodes BLOBs as base64.
 pub fn decode_blob(value: &Value) -> Result<Vec<u8>, ClusterError> {
     use base64::Engine as _;
     let text = value.as_str().unwrap_or_default();

@@ -1,15 +1,18 @@
-//! A local copy of the application's files as they are stored in the cluster, kept separately from the live files.
+//! A local copy of the application's files as they are stored in the cluster. The copy is separate from the live files
+//! that the application reads and writes.
 //!
-//! A standby keeps its copy up to date, so that a takeover has little to fetch. The owner compares new pages with its
-//! copy, so that a commit stores only the differences.
+//! The owner is the machine that currently runs the application, and a standby is a machine that waits to take over
+//! from it. A standby keeps its copy up to date, so that it has little to fetch when it takes over. The owner compares
+//! new pages with its copy, so that a commit stores only the differences.
 //!
 //! ```text
 //!  quorlite_run_page ── pages as of the last compaction ──┐
 //!  quorlite_run_log  ── later commits ────────────────────┴──► one file per row of quorlite_run_file
 //! ```
 //!
-//! Invariant: a log row is applied only to pages that are older than that row. During a compaction, `quorlite_run_page`
-//! already contains some newer pages. For example, a page that was compacted at key 90 must not receive the delta from
+//! Invariant: a log row is applied only to pages that are older than that row. This requires a check, because while a
+//! compaction is in progress, `quorlite_run_page` already contains some pages that are newer than the last completed
+//! compaction. For example, a page that already includes all changes up to log key 90 must not receive the delta from
 //! key 85.
 
 use std::collections::BTreeMap;
@@ -82,7 +85,8 @@ pub struct LocalCopy {
     pub last_key: i64,
     /// Epoch of the log row `last_key`, or `None` if no log row has been read yet.
     last_epoch: Option<i64>,
-    /// Log rows up to this key have been compacted into `quorlite_run_page`.
+    /// The `quorlite_run_log` rows up to and including this key have been compacted, which means that their changes
+    /// have been merged into `quorlite_run_page`.
     pub compacted_through: i64,
     /// Pages that are newer in this copy than in `quorlite_run_page`. Maps a file ID and page number to the key of the
     /// last log row that changed the page.
@@ -158,7 +162,7 @@ impl LocalCopy {
     }
 
     /// Truncates each file to its committed length. Skips files that contain pages newer than the last applied log row,
-    /// because those pages may lie beyond that length.
+    /// because those pages may lie beyond the committed length.
     pub fn truncate_files(&self) -> io::Result<()> {
         for (id, file) in &self.files {
             if self
@@ -172,8 +176,9 @@ impl LocalCopy {
         Ok(())
     }
 
-    /// Returns the key and epoch of the last log row in this copy. The epoch is 0 if the row was never read, e.g.
-    /// because compaction had already deleted it.
+    /// Returns the key and epoch of the last log row in this copy. The epoch identifies the period of ownership during
+    /// which the row was written. It is 0 if this copy never read the row, e.g. because compaction had already deleted
+    /// it.
     pub fn last_row(&self) -> (i64, i64) {
         (self.last_key, self.last_epoch.unwrap_or_default())
     }
@@ -235,9 +240,9 @@ impl LocalCopy {
         self.create_file(id, &row)
     }
 
-    /// Fetches the pages of `file` that a compaction wrote after log key `seen`, the key that the previous download
-    /// pass covered. `compacted` is the key of the last completed compaction. Pages that are newer than `compacted` are
-    /// also recorded in `newer_pages`.
+    /// Fetches the pages of `file` that were compacted at a log key greater than `seen`. `seen` is the log key up to
+    /// which the previous download pass fetched all pages, or -1 in the first pass. `compacted` is the log key of the
+    /// last completed compaction. Pages that are newer than `compacted` are also recorded in `newer_pages`.
     fn fetch_pages(
         &mut self,
         cluster: &ClusterClient,
@@ -286,7 +291,8 @@ impl LocalCopy {
             ]),
         ])?;
         let mut log = rows[1].iter().peekable();
-        // The result must start with the last known row, which proves that the cluster still has the same history.
+        // If this copy has already read a log row, the result must start with that same row. This proves that the
+        // cluster's log still continues from the state of this copy.
         if let Some(epoch) = self.last_epoch {
             let is_same = |row: &&JsonRow| integer_column(row, 0) == self.last_key && integer_column(row, 1) == epoch;
             log.next_if(is_same).ok_or(CopyError::Stale)?;
@@ -315,7 +321,7 @@ impl LocalCopy {
             integer_column(row, 2) != 0,
         );
         if self.pending.epoch != epoch || row[4].is_null() {
-            // Discard the incomplete transaction of a former owner.
+            // Discard any buffered rows. They belong to a transaction that a former owner never completed.
             self.pending = PendingRows {
                 epoch,
                 ..PendingRows::default()
@@ -383,8 +389,8 @@ impl LocalCopy {
             stored.content.write_all_at(change.bytes, at)?;
             self.uncompacted.insert(page, k);
         }
-        // Do not truncate a file that has pages newer than this row. The file was shorter at this row, but has grown
-        // again since.
+        // Do not truncate a file that has pages newer than this log row. The file may have grown since the row was
+        // written, so those pages may lie beyond the length that the row records.
         let has_newer = self
             .newer_pages
             .range((file, 0)..=(file, u32::MAX))
@@ -436,7 +442,8 @@ impl LocalCopy {
         Ok(is_complete.then_some(content))
     }
 
-    /// Reads a page that may be cut short by the end of the file. The result is empty if the page is beyond the end.
+    /// Reads a page of `file`. The result is shorter than the page size if the file ends within the page, and empty if
+    /// the page is beyond the end of the file.
     pub fn read_partial_page(&self, file: i64, page: u32) -> io::Result<Vec<u8>> {
         let Some(stored) = self.files.get(&file) else {
             return Ok(Vec::new());

@@ -26,9 +26,9 @@ const FULL_PAGE_MARKER: u16 = u16::MAX;
 /// Two changed ranges are merged if fewer than this many unchanged bytes separate them, which saves the header of the
 /// second range.
 const MERGE_GAP_BYTES: usize = 8;
-/// Minimum size of a body that is compressed.
+/// A body's content is compressed if it is at least this many bytes long.
 const COMPRESSION_THRESHOLD_BYTES: usize = 300;
-/// File length that marks a deleted file.
+/// The value of the file length field that indicates that the file is deleted.
 const DELETED_FILE_LENGTH: u64 = u64::MAX;
 
 /// Encodes the page changes of one file as the body of a log row.
@@ -45,7 +45,7 @@ impl DeltaEncoder {
         }
     }
 
-    /// Returns the uncompressed size so far.
+    /// Returns the number of bytes encoded so far, before compression.
     pub fn len(&self) -> usize {
         self.content.len()
     }

@@ -1,7 +1,8 @@
 //! Replicates the application's non-database files, such as key files and uploaded attachments, using inotify.
 //!
-//! A file is stored in the cluster after the application closes it. Unlike a database commit, the write does not wait
-//! for the cluster, so this replication is asynchronous. A new file that is empty is not stored.
+//! A file is stored in the cluster after the application closes it. This replication is asynchronous: the application
+//! waits until the cluster has stored a database commit, but it does not wait for these files. A new file that is empty
+//! is not stored.
 
 use std::collections::HashMap;
 use std::io;
@@ -52,7 +53,7 @@ impl FileWatcher {
                 let event = reader.next().map_err(io::Error::from)?;
                 let (flags, watch) = (event.events(), event.wd());
                 let name = event.file_name().and_then(|name| name.to_str().ok()).map(str::to_owned);
-                // Events were lost, so rescan the whole directory.
+                // If the inotify queue has overflowed, events were lost, so rescan the whole data directory.
                 if flags.contains(ReadFlags::QUEUE_OVERFLOW) {
                     changed.push((PathBuf::new(), true));
                 } else if let (Some(dir), Some(name)) = (self.watched.get(&watch), name) {
@@ -87,7 +88,8 @@ impl FileWatcher {
         let location = self.dir.join(path);
         match add_watch(&self.inotify, &location, flags) {
             Ok(watch) => self.watched.insert(watch, path.to_owned()),
-            // The directory has been deleted, or is unreadable for this process and thus for the application too.
+            // Skip the directory. Either it has been deleted, or this process cannot read it. In the second case, the
+            // application cannot read it either, because it runs as the same user.
             Err(rustix::io::Errno::NOENT | rustix::io::Errno::ACCESS) => return Ok(()),
             Err(error) => return Err(error.into()),
         };

@@ -1,5 +1,5 @@
-//! A TCP proxy that runs on each standby and forwards connections on the application's port to the owner, the machine
-//! that runs the application.
+//! A TCP proxy that forwards connections on the application's port to the owner, the machine that runs the application.
+//! The proxy runs on the standbys, which are the machines that wait to take over from the owner.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -72,7 +72,7 @@ async fn accept_connections(port: u16, targets: watch::Receiver<String>) {
 async fn bind_with_retry(port: u16) -> TcpListener {
     let mut is_logged = false;
     loop {
-        // An IPv6 socket also accepts IPv4 connections.
+        // Try IPv6 first, because by default an IPv6 socket also accepts IPv4 connections.
         let all = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
         let bound = match TcpListener::bind(all).await {
             Ok(listener) => Ok(listener),
@@ -101,7 +101,8 @@ async fn forward_connection(mut client: TcpStream, mut targets: watch::Receiver<
             {
                 return server;
             }
-            // The application is still starting, or a failover is in progress.
+            // The application is not reachable, e.g. because it is still starting or a failover is in progress. Retry
+            // after a delay, or as soon as the target address changes.
             let _ = timeout(RETRY_DELAY, targets.changed()).await;
         }
     });

@@ -1,5 +1,5 @@
-//! The guard is a process between the supervisor and the application. It ensures that the application never outlives
-//! the supervisor.
+//! The guard is a process between the supervisor (the main `quorlite run` process) and the application. It kills the
+//! application if the supervisor exits.
 //!
 //! ```text
 //!  supervisor ──commands──► guard ──starts──► application ──► child processes
@@ -7,9 +7,11 @@
 //!      └──────────────────────┼───────────────────┘
 //! ```
 //!
-//! Without the guard, a crash of the supervisor would close the seccomp listener, and the kernel would fail all blocked
-//! system calls. SQLite would then report a failed commit that the cluster may have stored. The guard therefore keeps a
-//! duplicate of the listener, and closes it only after it has killed all of the application's processes.
+//! The seccomp listener is the file descriptor on which the supervisor receives the application's intercepted system
+//! calls. Without the guard, a crash of the supervisor would close the listener, and the kernel would fail all blocked
+//! system calls. SQLite would then report that a commit failed, although the cluster may have stored it. The guard
+//! therefore keeps a duplicate of the listener, and closes it only after it has killed all of the application's
+//! processes.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
@@ -103,7 +105,7 @@ impl Guard {
         }
     }
 
-    /// Sends a command. Does nothing if the guard has exited.
+    /// Sends `command` to the guard. Does nothing if the guard has exited.
     pub fn send(&self, command: GuardCommand) {
         let _ = (&self.socket).write_all(&[command as u8]);
     }
@@ -139,8 +141,8 @@ pub fn main(descriptor: &str, command: &[String]) -> io::Result<()> {
     fcntl_setfd(&socket, FdFlags::CLOEXEC)?;
     let socket = UnixStream::from(socket);
     set_child_subreaper(Some(rustix::process::getpid()))?;
-    // Catch and ignore signals, so that they do not kill the guard. A signal from the terminal, such as Ctrl-C, is also
-    // delivered to the application, which decides how to react.
+    // Catch and ignore these signals, so that they do not kill the guard. A signal from the terminal, such as Ctrl-C,
+    // is also delivered to the application, which decides how to react.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let _signals = runtime.block_on(async {
         let kinds = [
@@ -191,8 +193,8 @@ pub fn main(descriptor: &str, command: &[String]) -> io::Result<()> {
             _ => signal_descendants(Signal::KILL),
         }
     }
-    // The supervisor has exited. Kill the application first, because the seccomp listener closes when this process
-    // exits.
+    // The supervisor has exited. Kill the application before returning, because the seccomp listener closes when this
+    // process exits, and the application's blocked system calls would then fail.
     kill_descendants();
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! Safe wrappers for the Linux interfaces that intercept system calls. All `unsafe` code of `quorlite run` is in this
 //! module.
 //!
-//! A seccomp filter makes the kernel suspend selected system calls and notify the supervisor. The supervisor reads the
-//! arguments from the caller's memory, and then lets the call continue or supplies its result. The notification
-//! descriptor is passed between processes over a Unix socket.
+//! A seccomp filter makes the kernel suspend selected system calls of the application and notify the supervisor, which
+//! is the main `quorlite run` process. The supervisor reads the arguments from the calling process's memory, and then
+//! lets the call continue or supplies its result. The file descriptor that receives the notifications is passed between
+//! processes over a Unix socket.
 //!
 //! Sources: seccomp(2), `seccomp_unotify(2)`, `process_vm_readv(2)`, unix(7).
 
@@ -25,7 +26,7 @@ const NATIVE_AUDIT_ARCH: u32 = 0xc000_00b7;
 /// (32), and every SQLite page size. Writes of other lengths are not intercepted.
 const INTERCEPTED_WRITE_LENGTHS: &[u32] = &[24, 4096, 28, 32, 512, 1024, 2048, 8192, 16384, 32768, 65536];
 
-/// System calls that delete, rename or truncate a file.
+/// The intercepted system calls that delete, rename or truncate a file.
 #[cfg(target_arch = "x86_64")]
 const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_ftruncate,
@@ -35,7 +36,8 @@ const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_renameat,
     libc::SYS_renameat2,
 ];
-/// System calls that delete, rename or truncate a file. ARM64 has only the `*at` variants of `unlink` and `rename`.
+/// The intercepted system calls that delete, rename or truncate a file. ARM64 has only the `*at` variants of `unlink`
+/// and `rename`.
 #[cfg(target_arch = "aarch64")]
 const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_ftruncate,
@@ -133,8 +135,8 @@ fn build_filter_program() -> Vec<libc::sock_filter> {
         jump(NATIVE_AUDIT_ARCH, 1, 0),
         return_action(not_implemented),
         load(offset_of!(libc::seccomp_data, nr)),
-        // Writes through `io_uring` cannot be intercepted. Report it as unsupported, so that programs fall back to
-        // ordinary system calls.
+        // Writes through `io_uring` cannot be intercepted. Make `io_uring_setup` fail with `ENOSYS`, so that programs
+        // fall back to ordinary system calls.
         jump(libc::SYS_io_uring_setup as u32, 0, 1),
         return_action(not_implemented),
     ];
@@ -154,7 +156,7 @@ fn build_filter_program() -> Vec<libc::sock_filter> {
         jump(libc::SYS_pwrite64 as u32, 2, 0),
         jump(libc::SYS_write as u32, 1, 0),
         return_action(libc::SECCOMP_RET_ALLOW),
-        // The third argument of both calls is the length of the write.
+        // The third argument of both `pwrite64` and `write` is the number of bytes to write.
         argument(2),
     ]);
     for length in INTERCEPTED_WRITE_LENGTHS {
@@ -171,8 +173,9 @@ pub struct SeccompListener(OwnedFd);
 impl SeccompListener {
     /// Wraps the descriptor that [`install_filter`] returned.
     pub fn new(descriptor: OwnedFd) -> SeccompListener {
-        // Set `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`, which wakes the caller on the CPU that handled its call. Kernels
-        // before 6.6 reject the flag, which only costs performance, so the error is ignored.
+        // Set `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`, which wakes the intercepted thread on the CPU that handled its
+        // system call. Kernels before 6.6 reject the flag. That error is ignored, because the flag is only a
+        // performance optimization.
         let flags: u64 = 1;
         // SAFETY: the descriptor is open, and the argument is a plain integer.
         let _ = unsafe { libc::ioctl(descriptor.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS, flags) };
@@ -182,7 +185,8 @@ impl SeccompListener {
     /// Waits for the next system call. Calls whose process has already exited are skipped.
     pub fn receive(&self) -> io::Result<Syscall> {
         loop {
-            // SAFETY: the structure contains only integers, and the kernel requires it to be zeroed.
+            // SAFETY: `seccomp_notif` contains only integers, for which zero is valid. The kernel requires the
+            // structure to be zeroed.
             let mut notification: libc::seccomp_notif = unsafe { MaybeUninit::zeroed().assume_init() };
             // SAFETY: the descriptor is open, and the structure has the size that this ioctl request specifies.
             let done = unsafe {
@@ -270,7 +274,8 @@ pub fn take_inherited_descriptor(descriptor: RawFd) -> io::Result<OwnedFd> {
     if descriptor <= libc::STDERR_FILENO || unsafe { libc::fcntl(descriptor, libc::F_GETFD) } < 0 {
         return Err(io::ErrorKind::NotFound.into());
     }
-    // SAFETY: the descriptor is open and was inherited for this call. No other code in this process knows its number.
+    // SAFETY: the descriptor is open, as checked above. The parent process passed it down only so that this function
+    // could take ownership of it, and no other code in this process uses its number.
     Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
 }
 
@@ -287,8 +292,9 @@ pub fn send_descriptor(socket: &UnixStream, descriptor: BorrowedFd<'_>) -> io::R
         iov_len: 1,
     };
     let message = build_msghdr(&mut part, &mut control);
-    // SAFETY: `message` has space for one control message with one descriptor, so `CMSG_FIRSTHDR` and `CMSG_DATA` point
-    // into `control`, which outlives them. The descriptor is open while it is borrowed.
+    // SAFETY: `message` has space for one control message with one descriptor, so the pointers that `CMSG_FIRSTHDR` and
+    // `CMSG_DATA` return point into `control`, which outlives those pointers. `descriptor` stays open while it is
+    // borrowed.
     let sent = unsafe {
         let header = libc::CMSG_FIRSTHDR(&raw const message);
         (*header).cmsg_level = libc::SOL_SOCKET;
@@ -321,7 +327,8 @@ pub fn receive_descriptor(socket: &UnixStream) -> io::Result<OwnedFd> {
         return Err(io::Error::last_os_error());
     }
     // SAFETY: the kernel has set the length of the control messages, and `CMSG_FIRSTHDR` returns null if there is none.
-    // With `SCM_RIGHTS` and this length, the data is one descriptor that now belongs to this process alone.
+    // If the control message has the type `SCM_RIGHTS` and the length checked below, its data is exactly one newly
+    // created descriptor, which nothing else owns.
     unsafe {
         let header = libc::CMSG_FIRSTHDR(&raw const message);
         let has_descriptor = received == 1

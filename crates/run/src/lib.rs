@@ -70,13 +70,14 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns a `map_err` adapter that adds a path to an I/O error.
+    /// Returns a function for `map_err` that converts an I/O error on `path` into [`Error::File`].
     fn file(path: &Path) -> impl FnOnce(io::Error) -> Error {
         let path = path.to_owned();
         move |source| Error::File { path, source }
     }
 
-    /// Returns a `map_err` adapter that adds the failed operation to an I/O error.
+    /// Returns a function for `map_err` that converts an I/O error into [`Error::System`]. `action` describes the
+    /// operation that failed.
     fn system(action: &'static str) -> impl FnOnce(io::Error) -> Error {
         move |source| Error::System { action, source }
     }

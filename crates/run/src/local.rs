@@ -1,6 +1,9 @@
 //! Manages the application's data directory: finds its databases, detects whether the cluster has them, and replaces
 //! them with the cluster's versions.
 //!
+//! The supervisor, which is the main `quorlite run` process, keeps its own files in the `.quorlite` subdirectory. The
+//! guard is the child process that starts and kills the application for the supervisor.
+//!
 //! | Path | Contents |
 //! | --- | --- |
 //! | `.quorlite/lock` | locked by the supervisor and its guard, to exclude a second supervisor |
@@ -31,13 +34,14 @@ pub const DATABASE_MAGIC: &[u8] = b"SQLite format 3\0";
 pub const STATE_DIR: &str = ".quorlite";
 
 /// How long the application may have kept writing after the last update of the state file, if the supervisor was
-/// killed. A database that was modified later is attributed to another program. The margin is generous because a busy
-/// disk can delay state file updates.
+/// killed. If a database was modified later than that, another program is assumed to have modified it. The margin is
+/// generous because a busy disk can delay state file updates.
 const MTIME_MARGIN_AFTER_CRASH: Duration = Duration::from_secs(30);
-/// How long after the application's recorded exit a database may have been modified and still count as written by the
-/// application.
+/// If a database was modified at most this long after the application's recorded exit, the application is assumed to
+/// have modified it.
 const MTIME_MARGIN_AFTER_EXIT: Duration = Duration::from_secs(1);
-/// Interval between fsyncs of the state file. A power failure can lose newer updates.
+/// Minimum interval between periodic fsyncs of the state file. A power failure can lose the updates made since the last
+/// fsync.
 const STATE_SYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// Size of an atomic disk write. The state file is padded to a multiple of this size.
 const SECTOR_BYTES: usize = 512;
@@ -49,7 +53,7 @@ const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 pub struct LocalDatabase {
     /// Path relative to the data directory.
     pub path: String,
-    /// Combined size of the file and its WAL.
+    /// Combined size in bytes of the database file and its WAL.
     pub bytes: u64,
     /// Latest modification time of the file and its WAL.
     pub modified: SystemTime,
@@ -88,8 +92,8 @@ pub fn list_files(dir: &Path) -> io::Result<Vec<String>> {
     while let Some(current) = dirs.pop() {
         let entries = match std::fs::read_dir(&current) {
             Ok(entries) => entries,
-            // The directory has been deleted, or is unreadable for this process and thus for the application too (e.g.
-            // `lost+found`).
+            // Skip the directory. Either it has been deleted, or this process cannot read it (e.g. `lost+found`). In
+            // the second case, the application cannot read it either, because it runs as the same user.
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => continue,
             Err(error) => return Err(error),
         };
@@ -142,8 +146,8 @@ pub fn find_process_using_databases(dir: &Path, databases: &[LocalDatabase]) -> 
 pub struct StateDir {
     dir: PathBuf,
     state_dir: PathBuf,
-    /// The lock file, which excludes a second supervisor. The guard inherits it, so the lock is held until both this
-    /// process and the guard have exited.
+    /// The lock file, which excludes a second supervisor. The guard process, a child process that starts and kills the
+    /// application, inherits this file. The lock is therefore held until both processes have exited.
     pub lock: File,
     state: File,
     last_sync: Cell<Instant>,
@@ -158,7 +162,8 @@ pub struct SavedState {
     pub app: i64,
     /// Key and epoch of the last `quorlite_run_log` row seen on this machine.
     pub last_row: (i64, i64),
-    /// Epoch of the last supervisor that ran the application on this machine, or 0 if there was none.
+    /// Epoch (the random ID of a supervisor process) of the last supervisor that ran the application on this machine,
+    /// or 0 if there was none.
     pub epoch: i64,
     /// When the supervisor identified by `epoch` was last known to be alive.
     pub last_alive: SystemTime,
@@ -197,13 +202,14 @@ impl StateDir {
         self.state_dir.join("copy")
     }
 
-    /// Reads the state that the previous supervisor saved.
+    /// Reads the state that the previous supervisor saved. Returns `None` if the state file is empty, unreadable or
+    /// invalid.
     pub fn read_state(&self) -> Option<SavedState> {
         let text = std::fs::read_to_string(self.state_dir.join("state")).ok()?;
         let value: Value = serde_json::from_str(&text).ok()?;
         let mut seen = UNIX_EPOCH + Duration::from_millis(value["seen"].as_u64()?);
-        // After a reboot, updates since the last fsync may have been lost, so the supervisor may have lived up to one
-        // fsync interval longer.
+        // If the machine has rebooted, the updates since the last fsync may have been lost. The previous supervisor may
+        // then have run for up to one fsync interval longer than the state file shows.
         if value["boot"].as_str()? != read_boot_id() {
             seen += STATE_SYNC_INTERVAL;
         }
@@ -217,7 +223,8 @@ impl StateDir {
         })
     }
 
-    /// Overwrites the state file in place. A power failure leaves either the old or the new state.
+    /// Overwrites the state file in place. As long as the state fits in one disk sector, a power failure leaves either
+    /// the old or the new state.
     pub fn write_state(&self, saved: &SavedState) -> io::Result<()> {
         let seen = saved.last_alive.duration_since(UNIX_EPOCH).unwrap_or_default();
         let last = [saved.last_row.0, saved.last_row.1];
@@ -264,7 +271,8 @@ impl StateDir {
         Ok(found)
     }
 
-    /// Moves databases to a directory that is never deleted automatically, and returns its path.
+    /// Moves `databases` to a `.quorlite/kept-TIME` directory, which is never deleted automatically, and returns the
+    /// path of that directory.
     pub fn preserve_databases(&self, databases: &[LocalDatabase]) -> io::Result<PathBuf> {
         let kept = self.new_kept_dir_path();
         for database in databases {
@@ -285,10 +293,11 @@ impl StateDir {
     }
 
     /// Replaces the files in the data directory with the files in `copy`. Local files that are not in `copy` stay in
-    /// place, except for databases, which are moved out.
+    /// place, unless they are databases, which are treated like replaced files.
     ///
-    /// The replaced files are kept in `.quorlite/replaced` until the next call. If the application has never run under
-    /// a supervisor on this machine (`is_first_run`), they are kept permanently in `.quorlite/kept-TIME` instead.
+    /// The replaced files are kept in `.quorlite/replaced` until the next call. If `is_first_run` is true, meaning that
+    /// the application has never run under a supervisor on this machine, they are kept permanently in
+    /// `.quorlite/kept-TIME` instead.
     pub fn install_copy(&self, copy: &LocalCopy, is_first_run: bool) -> io::Result<()> {
         let mut replaced = self.state_dir.join("replaced");
         if replaced.exists() {
@@ -314,7 +323,7 @@ impl StateDir {
             File::options().write(true).open(&new)?.set_len(length)?;
             std::fs::set_permissions(&new, std::fs::Permissions::from_mode(file.mode))?;
             std::fs::rename(&new, &target)?;
-            // SQLite would apply a leftover journal or WAL to the new database.
+            // Move any leftover journal or WAL away, because SQLite would apply it to the new database.
             for end in ["-wal", "-shm", "-journal"] {
                 self.move_file(&replaced, &format!("{path}{end}"))?;
             }

@@ -52,7 +52,7 @@ const SCHEMA: &[&str] = &[
 const COMPACTION_FENCING_SQL: &str =
     "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND fold=? THEN epoch END WHERE id=?";
 
-/// Uncompressed size at which a log row is full. Larger transactions span several rows.
+/// A log row is full once its uncompressed body reaches this many bytes. A larger transaction spans several rows.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Number of log rows (normally one per commit) that triggers a compaction. This limits how much of the log a new owner
 /// has to replay.
@@ -60,10 +60,10 @@ const COMMITS_PER_COMPACTION: usize = 2000;
 /// Delay between the creation of a file and the compaction that it triggers. `quorlite run status` lists a file only
 /// after a compaction has recorded its length.
 const NEW_FILE_COMPACTION_DELAY: Duration = Duration::from_secs(5);
-/// Total size of commits that triggers a compaction.
+/// A compaction is triggered when the log rows written since the last compaction total this many bytes.
 const BYTES_PER_COMPACTION: usize = 64 * 1024 * 1024;
-/// Total size of the pages in one compaction request. The size is small because the application's commits wait while
-/// the cluster applies the request.
+/// Target total size in bytes of the pages in one compaction request. The size is small because the application's
+/// commits wait while the cluster applies the request.
 const COMPACTION_REQUEST_BYTES: usize = 256 * 1024;
 /// Delay before retrying a compaction request that the cluster rejected.
 const COMPACTION_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -95,7 +95,8 @@ pub enum OwnerError {
 pub struct Application {
     /// The application's ID.
     pub id: i64,
-    /// Random ID of the owner's supervisor process, which serves as its fencing token. 0 before the first takeover.
+    /// Random ID of the `quorlite run` process that took over most recently, which serves as that process's fencing
+    /// token. It is 0 before the first takeover.
     pub epoch: i64,
     /// Address and name of the owner as JSON. Empty if there is no owner, e.g. after a clean shutdown.
     pub owner: String,
@@ -227,7 +228,7 @@ impl Owner {
             self.app,
             self.epoch
         ]);
-        // A retry may insert a duplicate row, which remains unused.
+        // A retry may insert a duplicate row. This is harmless, because only the ID in the last response is used.
         let results = with_retry(|| self.cluster.execute(std::slice::from_ref(&insert)))?;
         if results[0]["rows_affected"] != 1 {
             return Err(OwnerError::TakenOver);
@@ -260,8 +261,8 @@ impl Owner {
                     if self.check_row_stored(k)? {
                         break;
                     }
-                    // The cause may be a quota, a full disk or a missing permission. Block the commit until an operator
-                    // fixes it.
+                    // The cluster rejected the insert, e.g. because of a quota, a full disk or a missing permission.
+                    // Keep retrying, which blocks the commit until an operator fixes the cause.
                     if !is_logged {
                         log_message(&format!(
                             "the cluster rejected a commit; the application is blocked until a retry succeeds: \
@@ -299,7 +300,8 @@ impl Owner {
         };
         let is_owner = rows[0].first().is_some_and(|row| integer_column(row, 0) == self.epoch);
         match (epoch_of(k), epoch_of(k - 1)) {
-            // Only this process writes rows with its epoch, and it uses each key once.
+            // Only this process writes rows with its epoch, and it uses each key once. This row must therefore have
+            // been stored by an earlier attempt of the same insert.
             (Some(epoch), _) if epoch == self.epoch => Ok(true),
             (Some(_), _) => Err(OwnerError::TakenOver),
             (None, Some(epoch)) if epoch == self.epoch && is_owner => Ok(false),
@@ -321,8 +323,8 @@ impl Owner {
         Ok(())
     }
 
-    /// Sets a file's length in the local copy. First saves any truncated pages that the running compaction has yet to
-    /// upload.
+    /// Sets a file's length in the local copy. If this truncates the file, first saves the content of any removed pages
+    /// that the running compaction has yet to upload.
     fn set_length(&mut self, file: i64, length: Option<u64>) -> io::Result<()> {
         let Some(stored) = self.copy.files.get(&file) else {
             return Ok(());
@@ -342,7 +344,7 @@ impl Owner {
     }
 }
 
-/// Writes one commit to the cluster. The commit is complete when [`CommitWriter::finish`] returns.
+/// Writes one commit to the cluster. The commit is complete when [`CommitWriter::finish`] returns successfully.
 pub struct CommitWriter<'o> {
     owner: &'o mut Owner,
     current: Option<FileChanges>,
@@ -366,7 +368,8 @@ impl CommitWriter<'_> {
         self.finish_file()?;
         let stored = self.owner.copy.files.get(&file);
         let before = stored.map(|stored| stored.length);
-        // Pages beyond the old end of the file are treated as new.
+        // The new length takes effect only when the file is finished, so `put_page` treats pages beyond the old end of
+        // the file as new.
         self.current = Some(FileChanges {
             file,
             length,
@@ -419,7 +422,8 @@ impl CommitWriter<'_> {
         Ok(())
     }
 
-    /// Blocks until the cluster has stored the commit. Does nothing if the commit changed nothing.
+    /// Writes the last row of the commit, and blocks until the cluster has stored it. Sends nothing if the commit
+    /// changed nothing.
     pub fn finish(mut self) -> Result<(), OwnerError> {
         self.finish_file()?;
         if let Some((file, body)) = self.buffered_row.take() {

@@ -1,4 +1,5 @@
-//! `quorlite run status`: reports each application's owner, the lag of its standbys, and the size of its files.
+//! `quorlite run status`: reports which machine runs each application (its owner), how far the standby machines lag
+//! behind, and the size of the application's files.
 
 use std::fmt::Write as _;
 use std::sync::Arc;

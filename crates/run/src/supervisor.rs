@@ -1,5 +1,5 @@
-//! The main loop of `quorlite run` on one machine: stays on standby, takes over when the owner fails, and runs the
-//! application.
+//! The supervisor, which is the main loop of `quorlite run` on one machine. It waits on standby while another machine,
+//! the owner, runs the application. When the owner fails, the supervisor takes over and runs the application itself.
 //!
 //! ```text
 //!  standby ──no owner, or no heartbeat for 3 s──► take over ──► catch up ──► run the application
@@ -12,8 +12,8 @@
 //! value for 3 seconds. Each machine measures these durations itself, so clocks of different machines are never
 //! compared.
 //!
-//! The lease only limits stale reads. A former owner cannot commit in any case, because [`crate::owner`] fences it by
-//! epoch.
+//! The lease only limits how long a former owner can serve stale reads. Writes are safe without it: each owner has a
+//! unique ID, its epoch, and the cluster accepts commits only from the current epoch (see [`crate::owner`]).
 
 use std::io::IsTerminal as _;
 use std::net::UdpSocket;
@@ -57,8 +57,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How often a standby reports its replication progress to the cluster.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-/// How long to wait for the lock on `.quorlite/lock`. The guard process of a previous supervisor holds that lock until
-/// it has killed its application.
+/// How long to wait for the lock on `.quorlite/lock`. After a supervisor exits, its guard (the child process that
+/// starts and kills the application) holds that lock until it has killed the application.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of threads that handle intercepted system calls. Several are needed because a thread blocks while its commit
 /// is being stored.
@@ -66,7 +66,7 @@ const SYSCALL_THREADS: usize = 8;
 /// Oldest Linux version that can keep an intercepted system call blocked while signals arrive.
 const KERNEL_VERSION_MIN: (u32, u32) = (5, 19);
 
-/// The message for a cluster that does not have the last commit that this machine has seen.
+/// The message that is reported if the cluster does not have the last commit that this machine has seen.
 const CLUSTER_BEHIND_MESSAGE: &str = "the cluster is missing commits that this machine has seen: either this is a different cluster, or the cluster \
      was restored from an older backup";
 
@@ -159,8 +159,8 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
     match result? {
         NextStep::Exit(code) => Ok(code),
         NextStep::Standby => {
-            // Re-execute this program to terminate the threads that are still waiting for the killed application's
-            // system calls.
+            // Re-execute this program to restart as a standby. This also terminates the threads that are still waiting
+            // for the killed application's system calls.
             drop(supervisor);
             let _ = setrlimit(Resource::Nofile, file_limit);
             let error = Command::new("/proc/self/exe").args(std::env::args_os().skip(1)).exec();
@@ -268,8 +268,8 @@ impl Supervisor<'_> {
         Ok(!self.is_cluster_behind(self.app, copy.last_row())?)
     }
 
-    /// Downloads a new local copy of the replicated files. Retries if the cluster does not respond or the copy becomes
-    /// stale during the download.
+    /// Downloads a new local copy of the replicated files. Retries if the cluster does not respond, or if log rows that
+    /// the copy still needs are deleted during the download.
     fn fetch_copy_with_retry(&self) -> Result<LocalCopy, Error> {
         loop {
             match LocalCopy::fetch(&self.cluster, self.app, &self.state_dir.copy_dir()) {
@@ -280,7 +280,8 @@ impl Supervisor<'_> {
     }
 
     /// Checks that the data directory can be replicated, loads the previous supervisor's saved state, and finds the
-    /// local databases that the cluster does not recognize. With `--discard`, moves those databases out of the way.
+    /// local databases that the cluster does not recognize. If `--discard` was given, moves those databases to
+    /// `.quorlite/kept-TIME`.
     fn inspect_data_dir(&mut self) -> Result<DataDirState, Error> {
         let dir = self.dir.display();
         if let Some(link) = find_symlinked_database(&self.dir).map_err(Error::file(&self.dir))? {
@@ -330,7 +331,8 @@ impl Supervisor<'_> {
     }
 
     /// Queries the cluster and returns whether it is missing the last commit that this machine has seen. That commit is
-    /// identified by its log key (`last`) and its epoch. A different application ID (`app`) also counts as missing.
+    /// identified by its application ID (`app`), its log key (`last`) and its epoch. The commit also counts as missing
+    /// if `app` differs from the application's current ID in the cluster.
     fn is_cluster_behind(&self, app: i64, (last, epoch): (i64, i64)) -> Result<bool, Error> {
         if app != self.app {
             return Ok(true);
@@ -347,9 +349,10 @@ impl Supervisor<'_> {
         })
     }
 
-    /// Decides whether to import the local databases that the cluster does not recognize, and sets `is_import`
-    /// accordingly. They are imported if `--import` was given or the cluster has no files yet (`is_cluster_empty`).
-    /// Fails if they may not be imported, or cannot be imported safely.
+    /// Decides whether to import `unknown`, the local databases that the cluster does not recognize, and sets
+    /// `is_import` accordingly. They are imported if `--import` was given or the cluster has no files yet
+    /// (`is_cluster_empty`). Fails if there are such databases and neither condition is met, or if they cannot be
+    /// imported safely.
     fn check_unknown_databases(
         &mut self,
         unknown: &[LocalDatabase],
@@ -382,9 +385,9 @@ impl Supervisor<'_> {
         Ok(())
     }
 
-    /// Returns whether the cluster still lists this directory's previous supervisor as the owner. In that case, there
-    /// is no need to wait for the lease to expire: this process holds the lock file, which proves that the previous
-    /// supervisor and its application have exited.
+    /// Returns whether the cluster still lists the previous supervisor of this data directory as the owner. In that
+    /// case, there is no need to wait for the lease to expire: this process holds the lock file, which proves that the
+    /// previous supervisor and its application have exited.
     fn is_previous_supervisor_owner(&self, seen: &Application) -> bool {
         let is_same =
             |former: &SavedState| former.epoch == seen.epoch && parse_owner_machine(&seen.owner) == machine_name();
@@ -583,7 +586,8 @@ impl Supervisor<'_> {
                         "read the application's exit status from the guard process",
                     ))?;
                     let code = match status.signal() {
-                        // The operator requested the shutdown, so this is not a failure.
+                        // The application was killed by a signal after the operator requested a shutdown, so this is
+                        // not a failure.
                         Some(_) if terminate_requests > 0 => 0,
                         Some(signal) => 128 + signal,
                         None => status.code().unwrap_or_default(),
@@ -593,7 +597,8 @@ impl Supervisor<'_> {
                 }
                 Ok(SupervisorEvent::Signal(GuardCommand::Terminate)) => {
                     terminate_requests += 1;
-                    // On Ctrl-C, the terminal has already sent the signal to the application.
+                    // If standard input is a terminal, assume that the first termination request came from Ctrl-C. The
+                    // terminal has then already sent the signal to the application.
                     let is_delivered = terminate_requests == 1 && std::io::stdin().is_terminal();
                     if !is_delivered {
                         guard.send(if terminate_requests > 2 {
@@ -623,7 +628,7 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Records in the state file that the application is running on this machine or, if `has_exited` is set, that the
+    /// Records in the state file that the application is running on this machine or, if `has_exited` is true, that the
     /// application has exited. `last` is the key of the last log row that was stored in the cluster.
     fn save_owner_state(&self, last: i64, has_exited: bool) {
         let state = SavedState {
@@ -670,9 +675,9 @@ impl Supervisor<'_> {
 struct DataDirState {
     /// Databases that the cluster does not have, or that are newer than the cluster's version.
     unknown: Vec<LocalDatabase>,
-    /// Whether the cluster is missing commits and this machine has no databases to import. The machine then acts as a
-    /// standby for any new owner, but never starts the application from the cluster's older state. An operator must
-    /// start the application with `--import` or `--discard`.
+    /// Whether the cluster is missing commits that this machine has seen, and this machine has no databases to import.
+    /// The machine then does not start the application from the cluster's older state, unless it first sees another
+    /// machine run the application. An operator must start the application with `--import` or `--discard`.
     needs_operator: bool,
 }
 
@@ -707,7 +712,8 @@ impl LeaseMonitor {
         }
     }
 
-    /// Restarts the lease timer. The owner may have sent heartbeats while this machine could not reach the cluster.
+    /// Restarts the lease timer after a failed poll, because the owner may have sent heartbeats while this machine
+    /// could not reach the cluster.
     fn restart_timer(&mut self) {
         self.last = None;
     }
@@ -807,8 +813,8 @@ fn create_data_dir(dir: &std::path::Path) -> Result<PathBuf, Error> {
     dir.canonicalize().map_err(Error::file(dir))
 }
 
-/// Opens and locks the state directory. Waits up to [`LOCK_TIMEOUT`], because the guard of a supervisor that has just
-/// exited may still hold the lock.
+/// Opens and locks the state directory. Waits up to [`LOCK_TIMEOUT`], because after a previous supervisor exits, its
+/// guard process holds the lock until it has killed the application.
 fn lock_state_dir(dir: &std::path::Path) -> Result<StateDir, Error> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
@@ -905,7 +911,8 @@ fn generate_epoch() -> Result<i64, Error> {
     Ok((i64::from_le_bytes(random) & (i64::MAX >> 1)) | 1)
 }
 
-/// Returns the local IP address that is used to reach the cluster's nodes.
+/// Returns the local IP address that is used to reach the cluster's nodes, or `127.0.0.1` if no node is reached through
+/// a non-loopback IPv4 address.
 fn detect_local_host(nodes: &[String]) -> String {
     let found = nodes.iter().find_map(|url| {
         let host = url.split_once("://")?.1.split('/').next()?;

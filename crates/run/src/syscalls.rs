@@ -1,8 +1,8 @@
-//! Handles the application's intercepted system calls: resolves the file that each call modifies, and passes the change
-//! to the tracker.
+//! Handles the application's intercepted system calls: determines which file each call modifies, and passes the change
+//! to the [`Tracker`], which detects commits and stores them in the cluster.
 //!
-//! Calls on files outside the data directory continue immediately. All other calls are serialized, so that no process
-//! writes to a database while a commit is being stored.
+//! Calls on files outside the data directory continue immediately. Calls that are passed to the tracker are serialized,
+//! so that no process writes to a database while a commit is being stored.
 
 use std::fs::File;
 use std::io;
@@ -25,7 +25,7 @@ const PATH_BYTES_MAX: usize = 4096;
 /// path may be unmapped.
 const MEMORY_PAGE_BYTES: u64 = 4096;
 
-/// Handles intercepted system calls for the supervisor.
+/// Handles the application's intercepted system calls in the supervisor, which is the main `quorlite run` process.
 pub struct SyscallHandler {
     /// Receives the calls from the kernel.
     pub listener: SeccompListener,
@@ -35,7 +35,7 @@ pub struct SyscallHandler {
     pub tracker: Arc<Mutex<Tracker>>,
     /// Reports replication failures to the supervisor.
     pub events: Sender<SupervisorEvent>,
-    /// Paths of the databases outside the data directory that a "not replicated" warning has already been logged for.
+    /// Paths of databases outside the data directory for which the "not replicated" warning has already been logged.
     pub warned_paths: Mutex<Vec<PathBuf>>,
 }
 
@@ -84,8 +84,8 @@ impl SyscallHandler {
     /// Runs `work` while holding the tracker's lock.
     ///
     /// If `work` fails, this thread reports the error to the supervisor, keeps the lock and never returns, so no
-    /// further call on the data directory completes. The application is killed instead of receiving an error, because
-    /// the cluster may have stored the commit.
+    /// further call that needs the tracker completes. The supervisor then kills the application. The application must
+    /// not receive an error instead, because the cluster may have stored the commit.
     fn with_tracker(
         &self,
         call: &Syscall,
@@ -129,7 +129,7 @@ impl SyscallHandler {
         })
     }
 
-    /// Handles an open with `O_TRUNC`.
+    /// Handles an `open` or `openat` call that has the `O_TRUNC` flag.
     fn handle_truncating_open(&self, call: &Syscall, dir: Option<u64>, address: u64) -> SyscallReply {
         let location = resolve_path(call, dir, address);
         let Some(path) = location.and_then(|location| self.relative_path(&location)) else {
@@ -169,9 +169,9 @@ impl SyscallHandler {
         };
         let state_dir = self.dir.join(STATE_DIR);
         if from == state_dir || to == state_dir {
-            // An application that replaces the whole data directory would also move `.quorlite`. Such an application
-            // must keep its files in a subdirectory of the data directory instead. Fail the rename now, before the
-            // application has moved its other files.
+            // Reject a rename of `.quorlite`. This happens if an application tries to replace the entire contents of
+            // the data directory. Such an application must keep its files in a subdirectory of the data directory
+            // instead. Failing now stops the application before it has moved its other files.
             return SyscallReply::Fail(libc::EBUSY);
         }
         let (from_relative, to_relative) = (self.relative_path(&from), self.relative_path(&to));
@@ -232,7 +232,7 @@ fn proc_path(call: &Syscall, kind: &str) -> String {
     format!("/proc/{}/{kind}/{}", call.thread, call.arguments[0] as i32)
 }
 
-/// Reopens the call's file descriptor with an independent file position.
+/// Opens the file that the call's file descriptor refers to. The new handle has its own file position.
 fn reopen_descriptor(call: &Syscall) -> io::Result<File> {
     File::options().read(true).write(true).open(proc_path(call, "fd"))
 }

@@ -32,8 +32,8 @@ use crate::wal::{OverwriteKind, PendingWrite, WalTracker, read_at};
 /// First bytes of a rollback journal.
 const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
 
-/// Tolerance for a file's modification time. If the time is more than this margin after the last intercepted write, the
-/// change is attributed to another program.
+/// Tolerance for a file's modification time. If a file was modified more than this long after the last intercepted
+/// write, another program is assumed to have modified it.
 const MTIME_MARGIN: Duration = Duration::from_secs(1);
 
 /// Maximum number of times that a new database's first page may be written without a journal. A few such writes are
@@ -94,7 +94,7 @@ impl FileRole<'_> {
     }
 }
 
-/// Matches SQLite's super-journal names, `NAME-mjXXXXXX9XX`.
+/// Returns whether `path` is named like a SQLite super-journal: `NAME-mj` followed by nine hexadecimal digits.
 fn is_super_journal(path: &str) -> bool {
     let end = path.rsplit_once("-mj").map(|(_, end)| end);
     end.is_some_and(|end| end.len() == 9 && end.chars().all(|digit| digit.is_ascii_hexdigit()))
@@ -115,14 +115,15 @@ pub fn is_auxiliary_file(location: &Path) -> bool {
 struct Database {
     /// File ID in the cluster, or `None` before the first commit.
     id: Option<i64>,
-    /// Used to detect that the file has been replaced.
+    /// The inode number of the database file, which is used to detect that the file has been replaced.
     inode: u64,
     page_size: u32,
     /// The open WAL file, its inode and its parsed state.
     wal: Option<(File, u64, WalTracker)>,
     /// Offsets of the pages written since the last rollback-journal commit.
     written: BTreeSet<u64>,
-    /// Time of the last intercepted write. A later modification must have come from an external program.
+    /// Time of the last intercepted write. A modification more than [`MTIME_MARGIN`] later is assumed to come from
+    /// another program.
     written_at: SystemTime,
     /// Whether some writes may have been missed, so that the next commit must compare every page with the local copy.
     needs_full_compare: bool,
@@ -194,8 +195,8 @@ impl Tracker {
         Ok(paths.len())
     }
 
-    /// Handles a write of `bytes` at `offset`. `path` is relative to the data directory, and `open` reopens the
-    /// caller's file.
+    /// Handles a write of `bytes` at `offset` in the file at `path`, which is relative to the data directory. `open`
+    /// opens the file that the application is writing to.
     pub fn handle_write(
         &mut self,
         path: &str,
@@ -228,8 +229,8 @@ impl Tracker {
         Ok(())
     }
 
-    /// Handles an open with `O_TRUNC`. SQLite never opens a database this way, so another program such as `cp` is about
-    /// to overwrite the whole file.
+    /// Records that the file at `path` is being opened with `O_TRUNC`. SQLite never opens a database this way, so if
+    /// the file is a database, another program such as `cp` is about to overwrite all of it.
     pub fn record_truncating_open(&mut self, path: &str) {
         if let Some(database) = self.databases.get_mut(path) {
             (database.is_rewritten, database.needs_full_compare) = (true, true);
@@ -276,8 +277,9 @@ impl Tracker {
         Ok(())
     }
 
-    /// Handles a completed rename: stores the databases that are now at `to`, and removes the databases that were at
-    /// `from`.
+    /// Handles a completed rename: stores the databases that are now at `to` in the cluster, and removes the databases
+    /// that were at `from` from the cluster. A path is `None` if it is outside the replicated part of the data
+    /// directory.
     pub fn record_rename(&mut self, from: Option<&str>, to: Option<&str>) -> Result<(), TrackerError> {
         let mut added = Vec::new();
         if let Some(to) = to {
@@ -316,8 +318,8 @@ impl Tracker {
         if let Some(database) = self.databases.get_mut(path)
             && SystemTime::now() < modified + MTIME_MARGIN
         {
-            // The file was modified very recently, so a copy may still be in progress: the close may have come from
-            // another process. Store the file again at the next close.
+            // The file was modified very recently, so a program such as `cp` may still be writing it, and a different
+            // process may have closed it. Store the file again the next time that it is closed.
             (database.is_rewritten, database.needs_full_compare) = (true, true);
         }
         Ok(())
@@ -381,8 +383,8 @@ impl Tracker {
         self.dir.join(path).metadata()
     }
 
-    /// Returns the tracking state for `path`, and creates it if necessary. A file with a different inode is treated as
-    /// a new database.
+    /// Returns the tracking state for `path`, and creates it if necessary. If the file's inode has changed, the file
+    /// has been replaced and is treated as a new database.
     fn track_database(&mut self, path: &str) -> io::Result<&mut Database> {
         let inode = self.metadata(path)?.ino();
         let is_known = self.databases.get(path).is_some_and(|database| database.inode == inode);
@@ -501,7 +503,7 @@ impl Tracker {
         if database.needs_full_compare || database.page_size != wal.page_size() {
             let file = File::open(dir.join(path))?;
             let content = DatabaseView::with_wal(file, wal, pending_write, wal.valid_frames())?;
-            return store_all_pages(owner, &mut [(path, database, content)], dir);
+            return diff_and_commit_pages(owner, &mut [(path, database, content)], dir);
         }
         let Some(id) = database.id else { return Ok(()) };
         let mut page = vec![0; wal.page_size() as usize];
@@ -552,7 +554,8 @@ impl Tracker {
 
     /// Reconciles the cluster with the database file before the WAL is reset or deleted. If the process that wrote the
     /// last commit crashed before it published the commit in the WAL index, SQLite never checkpointed that commit. The
-    /// commit must then be reverted in the cluster too.
+    /// commit must then be reverted in the cluster too. To do so, this method reads the pages of the last commit from
+    /// the database file, and stores any that differ from the cluster's version.
     fn handle_wal_reset(&mut self, path: &str) -> Result<(), TrackerError> {
         let (dir, owner) = (&self.dir, &mut self.owner);
         let Some(database) = self.databases.get_mut(path) else {
@@ -565,7 +568,7 @@ impl Tracker {
         let id = match database.id {
             _ if content.page_size == 0 => return Ok(()),
             Some(id) if !database.needs_full_compare => id,
-            _ => return store_all_pages(owner, &mut [(path, database, content)], dir),
+            _ => return diff_and_commit_pages(owner, &mut [(path, database, content)], dir),
         };
         if wal.has_commits() {
             let unmodified_wal = PendingWrite {
@@ -642,7 +645,7 @@ impl Tracker {
             };
             all.push((path.as_str(), database, content));
         }
-        store_all_pages(&mut self.owner, &mut all, &self.dir)
+        diff_and_commit_pages(&mut self.owner, &mut all, &self.dir)
     }
 
     fn remove_from_cluster(&mut self, paths: &[String]) -> Result<(), TrackerError> {
@@ -674,9 +677,9 @@ impl Database {
     }
 }
 
-/// Compares every page of the given databases with the local copy, and stores the differences as one commit. First
-/// creates a file in the cluster for each database that is new or has changed its page size.
-fn store_all_pages(
+/// Compares every page of the databases in `all` with the local copy, and stores the differences as one commit. If a
+/// database is new or its page size has changed, first creates a new file for it in the cluster.
+fn diff_and_commit_pages(
     owner: &mut Owner,
     all: &mut [(&str, &mut Database, DatabaseView)],
     dir: &Path,

@@ -23,7 +23,8 @@ mod tests;
 const HEADER_BYTES: u64 = 32;
 /// Size of a frame header.
 const FRAME_HEADER_BYTES: usize = 24;
-/// First four bytes of the file. The lowest bit is set if checksums use big-endian words.
+/// The magic number in the first four bytes of a WAL file. In the file, the lowest bit is also set if checksums use
+/// big-endian words.
 const WAL_MAGIC: u32 = 0x377f_0682;
 
 /// A write that has not been executed yet. [`PendingWrite::read`] returns the file's content as it will be after the
@@ -31,7 +32,7 @@ const WAL_MAGIC: u32 = 0x377f_0682;
 pub struct PendingWrite<'a> {
     /// The file before the write.
     pub file: &'a File,
-    /// The bytes to write. Empty to read the file as it is.
+    /// The bytes to write. If this is empty, [`PendingWrite::read`] returns the file's current content.
     pub bytes: &'a [u8],
     /// File offset of the write.
     pub offset: u64,
@@ -59,7 +60,7 @@ impl PendingWrite<'_> {
         Ok(filled == out.len())
     }
 
-    /// Returns whether the file already contains these bytes at this offset.
+    /// Returns whether the write would change nothing, because the file already contains `self.bytes` at `self.offset`.
     fn is_noop(&self) -> io::Result<bool> {
         let mut old = vec![0; self.bytes.len()];
         Ok(read_at(self.file, &mut old, self.offset)? == old.len() && old == self.bytes)
@@ -140,8 +141,8 @@ pub enum OverwriteKind {
     /// The write overwrites the last commit. The committing process crashed before it published the commit in the WAL
     /// index, so other connections reuse its frames.
     LastCommit,
-    /// The write overwrites earlier commits, or a process that is not supervised has changed the file. The WAL must be
-    /// scanned again.
+    /// The write overwrites commits that cannot be reverted individually, such as those before the last commit, or a
+    /// process whose writes are not intercepted has changed the file. The WAL must be scanned again.
     Unknown,
 }
 
@@ -157,7 +158,8 @@ pub struct WalTracker {
     checksum: Checksum,
     /// Valid frames after the last commit.
     pending: Vec<Frame>,
-    /// End offset of the data written since the last reset. Any frames after it are stale.
+    /// End offset of the data written since the WAL was last reset. Any frames beyond this offset are left over from
+    /// before the reset.
     end: u64,
     previous: Option<PreviousCommit>,
 }
@@ -211,7 +213,8 @@ impl WalTracker {
         self.committed
     }
 
-    /// Returns the number of frames up to the second-to-last commit.
+    /// Returns the number of frames up to the second-to-last commit. If that is not known, e.g. directly after a scan,
+    /// returns the number of frames up to the last commit.
     pub fn previous_commit_frames(&self) -> u32 {
         self.previous.map_or(self.committed, |previous| previous.committed)
     }
@@ -288,7 +291,8 @@ impl WalTracker {
         };
         let frame = self.frame_index_at(pending_write.offset.max(HEADER_BYTES));
         if frame < self.committed {
-            // The caller has already checked with `classify_overwrite` that this write repeats identical bytes.
+            // The write is within the committed frames, so it cannot complete a new commit. The caller has already used
+            // `classify_overwrite` to handle any write that changes those frames.
             return Ok(false);
         }
         self.pending.truncate((frame - self.committed) as usize);

@@ -63,7 +63,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Returns [`FailureKind::Busy`] if that takes longer than `timeout`.
+    /// Returns [`FailureKind::Busy`] if change capture does not become active within `timeout`.
     pub async fn enable_change_capture(&self, timeout: Duration) -> Result<(), Error> {
         let node = &self.backend()?.node;
         let deadline = Instant::now() + timeout;
@@ -110,7 +110,8 @@ pub struct CdcStatus {
     pub num_events_tx_failed: AtomicU64,
     /// Total number of delivery retries.
     pub retries: AtomicU64,
-    /// The same count as `num_events_tx_failed`, under the name that existing dashboards use.
+    /// The same count as `num_events_tx_failed`. It is also reported under this name for compatibility with existing
+    /// dashboards.
     pub dropped_failed_to_send: AtomicU64,
     /// Number of bytes delivered.
     pub num_bytes_tx: AtomicU64,
@@ -119,7 +120,7 @@ pub struct CdcStatus {
 /// The destination of captured changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CdcSink {
-    /// The URL without its password, or `stdout`.
+    /// The webhook's URL with any password removed, or `stdout` if changes are written to standard output.
     pub endpoint: String,
     /// The configured `service_id`; may be empty.
     pub service_id: String,

@@ -1,4 +1,5 @@
-//! Request counters and metrics, and the status of automatic backups and cluster discovery, for front ends to report.
+//! Request counters and metrics, and the status of automatic backups and cluster discovery. Front ends such as the HTTP
+//! API report these values.
 //!
 //! Counters start at zero when the process starts. They are atomics, so incrementing them never blocks.
 
@@ -18,7 +19,8 @@ pub struct ServiceCounters {
     pub requests: HttpRequestCounters,
     /// Operations forwarded to the leader.
     pub proxy: ProxyCounters,
-    /// Node description requests served locally.
+    /// Requests for a node's description (such as its API address) that this node served without contacting another
+    /// node.
     pub cluster: LocalClusterCounters,
     /// Write queue activity.
     pub queue: QueueCounters,
@@ -28,7 +30,7 @@ pub struct ServiceCounters {
     pub uploader: UploaderCounters,
     /// Automatic restore downloads.
     pub downloader: DownloaderCounters,
-    /// Database copies for automatic backups, and automatic restores.
+    /// Copies of the database made for automatic backups, and the outcomes of automatic restores.
     pub copies: BackupRestoreCounters,
 }
 
@@ -69,11 +71,12 @@ counters! {
         queued_executions_num_stmts_rx,
         /// Statements in applied batches.
         queued_executions_num_stmts_tx,
-        /// Batch attempts that found no leader.
+        /// Attempts to submit a queued batch that found no leader.
         queued_executions_no_leader,
-        /// Batch attempts made while another node was the leader.
+        /// Attempts to submit a queued batch that were made while another node was the leader.
         queued_executions_not_leader,
-        /// Batch attempts with an unknown outcome, which are retried with the same key.
+        /// Attempts to submit a queued batch whose outcome is unknown. The batch is then retried with the same
+        /// idempotency key.
         queued_executions_leadership_lost,
         /// Never incremented. Reported for compatibility with rqlite.
         queued_executions_unknown_error,
@@ -121,7 +124,7 @@ counters! {
     QueueCounters {
         /// Requests added to the queue.
         objects_rx,
-        /// Requests whose batch has finished.
+        /// Queued requests whose batch has finished executing.
         objects_tx,
         /// Batches flushed because the queue timeout expired.
         num_timeout,
@@ -141,7 +144,7 @@ counters! {
         requests,
         /// Atomic write requests.
         execute_transactions,
-        /// Read requests that use a single snapshot.
+        /// Read requests whose statements all run in one read transaction.
         query_transactions,
         /// Atomic mixed requests.
         request_transactions,
@@ -197,7 +200,8 @@ impl ProxyCounters {
 counters! {
     /// This crate's part of the `cluster` map of `/debug/vars`.
     LocalClusterCounters {
-        /// Node description requests that were served locally.
+        /// Requests for a node's description (such as its API address) that this node served without contacting another
+        /// node.
         num_get_node_api_req_local,
     }
 }
@@ -266,7 +270,7 @@ pub fn add(counter: &AtomicU64, amount: usize) {
     counter.fetch_add(amount as u64, Ordering::Relaxed);
 }
 
-/// The names of the measured operations, in the order of [`RequestMetrics::durations`].
+/// The names of the operations whose latency is measured, in the same order as [`RequestMetrics::durations`].
 pub const OPERATION_NAMES: [&str; 3] = ["execute", "query", "request"];
 
 /// A node's request latency metrics.
@@ -274,7 +278,7 @@ pub const OPERATION_NAMES: [&str; 3] = ["execute", "query", "request"];
 pub struct RequestMetrics {
     /// Time from a request's first byte until its statements are parsed.
     pub parse: LatencyHistogram,
-    /// Total latency of requests that ran on this node, indexed like [`OPERATION_NAMES`].
+    /// Total latency of requests that ran on this node, with one histogram for each operation in [`OPERATION_NAMES`].
     pub durations: [LatencyHistogram; OPERATION_NAMES.len()],
 }
 
@@ -292,7 +296,7 @@ impl RequestMetrics {
     }
 }
 
-/// This node's progress in finding a cluster. The search itself is implemented in `cluster`.
+/// This node's progress in finding a cluster to join. The search itself is implemented in the `cluster` crate.
 #[derive(Debug, Default)]
 pub struct ClusterSearchStatus(Mutex<SearchState>);
 
@@ -303,7 +307,7 @@ struct SearchState {
 }
 
 impl ClusterSearchStatus {
-    /// Returns why this node is not yet in a cluster; `None` once it has joined.
+    /// Returns why this node is still waiting to join a cluster, or `None` if it is not waiting.
     pub fn waiting_reason(&self) -> Option<String> {
         self.lock_state().waiting_reason.clone()
     }
@@ -387,7 +391,7 @@ pub enum DiscoverySource {
     DnsSrv {
         /// The domain name.
         name: String,
-        /// The service name.
+        /// The service name in the SRV query, e.g. `raft` for `_raft._tcp.NAME`.
         service: String,
     },
     /// A key in Consul or etcd that identifies the leader.
@@ -434,7 +438,7 @@ pub struct AutoBackupState {
     pub interval: Duration,
     /// The last backup taken by this process.
     pub last: Option<CompletedBackup>,
-    /// Bytes uploaded so far for the backup in progress.
+    /// Bytes uploaded so far for the backup in progress, or `None` if no upload is in progress.
     pub uploaded_bytes: Option<u64>,
     /// The error from the last attempt, if it failed.
     pub error: Option<String>,
@@ -449,7 +453,7 @@ pub struct LogArchiveStatus {
     pub restorable_until: Option<SystemTime>,
     /// Index of the last archived entry.
     pub index: u64,
-    /// The error from the last attempt, if it failed.
+    /// The error from the last attempt to archive log entries, if that attempt failed.
     pub error: Option<String>,
 }
 

@@ -36,7 +36,7 @@ pub fn parse_ns(text: &str) -> Option<i64> {
     }
 }
 
-/// Like [`parse_ns`], but a negative duration becomes zero.
+/// Like [`parse_ns`], but returns a [`Duration`]. A negative duration becomes zero.
 pub fn parse(text: &str) -> Option<Duration> {
     parse_ns(text).map(from_ns)
 }
@@ -138,7 +138,7 @@ fn fraction_ns(fraction: &str, unit: u64) -> u64 {
 fn unit_ns(unit: &str) -> Option<u64> {
     match unit {
         "ns" => Some(NANOSECOND),
-        // Both U+00B5 and U+03BC are used for "micro".
+        // The prefix "micro" can be written with either the micro sign (U+00B5) or the Greek letter mu (U+03BC).
         "us" | "\u{b5}s" | "\u{3bc}s" => Some(MICROSECOND),
         "ms" => Some(MILLISECOND),
         "s" => Some(SECOND),
@@ -148,7 +148,7 @@ fn unit_ns(unit: &str) -> Option<u64> {
     }
 }
 
-/// Returns `value / unit` as a decimal without trailing zeros.
+/// Formats `value / unit` as a decimal number without trailing zeros. `unit` must be a power of ten.
 fn format_decimal(value: u64, unit: u64) -> String {
     let (whole, part) = (value / unit, value % unit);
     if part == 0 {

@@ -1,6 +1,8 @@
-//! The error type for operations, with a kind for each case that front ends handle differently.
+//! The error type for client operations. It has a kind for each case that front ends, such as the HTTP API, handle
+//! differently.
 //!
-//! Errors are sent between nodes unchanged, so a client gets the same error whichever node it contacts.
+//! When a node forwards an operation, the node that runs it returns any error in this same form. A client therefore
+//! gets the same error from the operation whichever node it contacts.
 
 use std::fmt;
 
@@ -21,10 +23,12 @@ pub struct Error {
     /// The error kind. An unrecognized kind from a newer release is treated as [`FailureKind::Unknown`].
     #[prost(enumeration = "FailureKind", tag = "1")]
     pub kind: i32,
-    /// Human-readable message. For [`FailureKind::Unreachable`], this is the underlying cause.
+    /// Human-readable message. For [`FailureKind::Unreachable`], this is the message of the underlying connection
+    /// error.
     #[prost(string, tag = "2")]
     pub message: String,
-    /// The unreachable leader's address, or the leader's API URL for a redirect.
+    /// For [`FailureKind::Unreachable`], the leader's inter-node address. For [`FailureKind::Redirect`], the leader's
+    /// API URL. Empty for all other kinds.
     #[prost(string, tag = "3")]
     pub address: String,
 }

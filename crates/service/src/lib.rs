@@ -1,7 +1,8 @@
 //! Runs client writes, queries, loads and backups, independently of the client's protocol.
 //!
-//! This crate contains what all front ends share: routing to the leader, queued writes, limits and request metrics. It
-//! returns typed values and row streams, and does not depend on HTTP, JSON or sockets.
+//! This crate contains what all front ends (the implementations of client protocols, such as the HTTP API) share:
+//! routing to the leader, queued writes, limits and request metrics. It returns typed values and row streams, and does
+//! not depend on HTTP, JSON or sockets.
 //!
 //! ```text
 //!  front end ──► Service ──► route ─┬─ runs on this node ──► sql, read, transfer ──► store
@@ -9,8 +10,10 @@
 //! ```
 //!
 //! Invariants:
-//! * Only [`route`] decides whether an operation runs locally or on the leader, and whether it is retried.
-//! * Memory use depends on chunk and row sizes, not on result size (D12).
+//!
+//! * Only [`route`] decides whether an operation runs locally or on the leader, and whether it is retried after a
+//!   leader change. Queued writes and load chunks add their own retry loops on top of it.
+//! * Memory use depends on chunk and row sizes, not on result size (invariant D12).
 
 pub mod changes;
 pub mod counters;
@@ -145,7 +148,8 @@ impl Service {
         }))
     }
 
-    /// Attaches the open store and starts flushing queued writes. Later calls are ignored.
+    /// Provides the service with its store, `node`, once the store is open, and starts flushing queued writes. Later
+    /// calls are ignored.
     ///
     /// `boot_id` must be a random number that is generated each time the process starts (it is unrelated to `/boot`).
     /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
@@ -231,7 +235,8 @@ impl Service {
         self.0.is_restoring.load(Ordering::Acquire) && self.is_leader()
     }
 
-    /// Fails with [`FailureKind::Busy`] during a restore, which would overwrite any write.
+    /// Fails with [`FailureKind::Busy`] if this node is the leader and a restore is pending, because the restore would
+    /// overwrite any write.
     pub(crate) fn check_not_restoring(&self) -> Result<(), Error> {
         if self.is_restoring() {
             return Err(Error::new(
@@ -294,13 +299,14 @@ impl Service {
         Ok(self.backend()?.node.content_hash().await?)
     }
 
-    /// Takes a Raft snapshot: makes all applied entries durable in SQLite, and compacts the log. If `trailing` is set,
-    /// that many log entries are kept instead of the configured number. Returns false if there was nothing to do.
+    /// Takes a Raft snapshot: makes all applied entries durable in SQLite, and compacts the log. If `trailing` is
+    /// `Some(n)`, the log keeps `n` trailing entries instead of the configured number. Returns false if there was no
+    /// need to take a snapshot.
     pub async fn take_snapshot(&self, trailing: Option<u64>) -> Result<bool, Error> {
         Ok(self.backend()?.node.take_snapshot(trailing).await?)
     }
 
-    /// Discards the local database and resyncs from the leader.
+    /// Starts a resync, in which this node discards its database and downloads a fresh copy from the leader.
     ///
     /// # Errors
     ///
@@ -326,7 +332,7 @@ impl Service {
         result
     }
 
-    /// Returns the description that this node sends to its peers.
+    /// Returns the status that this node reports to other nodes, including its API URL, version and log indexes.
     pub fn describe(&self) -> Result<NodeDescription, Error> {
         let status = self.status()?;
         let leader = status.leader.as_ref();
@@ -381,8 +387,9 @@ pub(crate) struct Backend {
     pub peers: Arc<dyn Peers>,
     /// Generates the idempotency keys for writes that this node forwards to the leader.
     pub forward_keys: KeyGenerator,
-    /// Generates the idempotency keys for queued writes. The store remembers only the most recent keys of each series,
-    /// so a separate series keeps a burst of forwarded writes from evicting the key of a queued batch.
+    /// Generates the idempotency keys for queued writes. The store remembers only the most recent keys from each
+    /// generator. Using a separate generator therefore keeps a burst of forwarded writes from evicting the key of a
+    /// queued batch.
     pub queue_keys: KeyGenerator,
 }
 
@@ -408,8 +415,9 @@ impl KeyGenerator {
             incarnation: node.peer().id.0,
             series_id: self.series_id,
             sequence: self.sequence.fetch_add(1, Ordering::Relaxed) + 1,
-            // Use the commit index, not the applied index. On a lagging node, the applied index would make the key look
-            // older than it is, and the store rejects keys that are too old.
+            // Record the commit index, not the applied index, as the index at which the key was issued. On a lagging
+            // node, the applied index would make the key look older than it is, and the store rejects keys that are too
+            // old.
             issued_at: node.committed(),
         };
         IdempotencyKey {

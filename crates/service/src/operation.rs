@@ -3,8 +3,10 @@
 //! To add an operation, add an [`Operation`] variant with its message type, and handle it in `Operation::run`.
 //!
 //! Invariants:
-//! * Protobuf fields may be added but are never renumbered (D11).
-//! * An operation that the leader may already have received is retried only if it is [`Retryability::Safe`] (D9).
+//!
+//! * Protobuf fields may be added but are never renumbered (invariant D11).
+//! * An operation that the leader may already have received is retried only if it is [`Retryability::Safe`] (invariant
+//!   D9).
 
 use std::time::Duration;
 
@@ -32,7 +34,7 @@ pub struct ForwardedRequest {
         tags = "1, 2, 3, 4, 5, 8, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20"
     )]
     pub operation: Option<Operation>,
-    /// The client's remaining timeout, in milliseconds. Set by the forwarding node.
+    /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
     #[prost(uint64, tag = "7")]
     pub timeout_ms: u64,
     /// The client's credentials, which the leader checks against its own users file. Set by the forwarding node.
@@ -85,7 +87,8 @@ pub enum Operation {
     /// Commits or rolls back an interactive transaction, on the node that owns the transaction.
     #[prost(message, tag = "18")]
     End(EndTransaction),
-    /// Appends a transaction's COMMIT entry to the log. Sent by the transaction's owner if the owner is not the leader.
+    /// Appends a transaction's COMMIT entry to the log. The node that owns the transaction sends this operation to the
+    /// leader if it is not the leader itself.
     #[prost(message, tag = "19")]
     Commit(entry::TransactionCommit),
     /// Aborts a transaction unless it has already committed, and returns its outcome.
@@ -101,7 +104,7 @@ pub(crate) enum RunsOn {
     AnyNode,
     /// Only the leader.
     Leader,
-    /// Only the given node.
+    /// Only the node with this ID, which owns the transaction that the operation belongs to.
     Node(NodeId),
 }
 
@@ -141,7 +144,8 @@ pub struct SqlRequest {
     /// Consistency requirements for reads.
     #[prost(message, optional, tag = "4")]
     pub read: Option<ReadConsistency>,
-    /// Execution timeout in SQLite, in microseconds; 0 means no limit.
+    /// The limit on execution time in SQLite, in microseconds; 0 means no timeout. For a write, it is converted to a
+    /// limit on SQLite virtual machine steps, so that the write has the same result on every node.
     #[prost(uint64, tag = "5")]
     pub db_timeout_us: u64,
     /// Whether column names are qualified with their table names.
@@ -168,10 +172,12 @@ pub struct ReadConsistency {
     /// `min_index`. 0 means that the request's timeout is used.
     #[prost(uint64, tag = "3")]
     pub wait_us: u64,
-    /// Maximum time since the last contact with the leader, in microseconds; 0 means no limit. Ignored on the leader.
+    /// The read is rejected if this node's last contact with the leader was more than this many microseconds ago; 0
+    /// means no limit. Ignored on the leader.
     #[prost(uint64, tag = "4")]
     pub freshness_us: u64,
-    /// Whether `freshness_us` also limits the age of the data.
+    /// If true, `freshness_us` limits not only the time since the last contact with the leader, but also how far this
+    /// node's data may lag behind the leader's.
     #[prost(bool, tag = "5")]
     pub freshness_strict: bool,
 }
@@ -207,7 +213,7 @@ pub enum BackupFormat {
 /// One chunk of the data uploaded to `/db/load`. Sending the same chunk again has no effect.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct LoadChunkRequest {
-    /// Load ID.
+    /// The ID of the load that this chunk belongs to.
     #[prost(fixed64, tag = "1")]
     pub load_id: u64,
     /// Byte offset of the chunk within the load.
@@ -221,10 +227,10 @@ pub struct LoadChunkRequest {
 /// A request to import the stored chunks of a load, or to discard them.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct FinishLoadRequest {
-    /// Load ID.
+    /// The ID of the load, as given in each of its chunks.
     #[prost(fixed64, tag = "1")]
     pub load_id: u64,
-    /// Total size of all chunks.
+    /// Total size of all chunks, in bytes.
     #[prost(uint64, tag = "2")]
     pub bytes: u64,
     /// The data format, which determines how the data is loaded.
@@ -241,7 +247,7 @@ pub struct FinishLoadRequest {
 /// A request to remove a node from the cluster; see [`Operation::Remove`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct RemoveNodeRequest {
-    /// The user-assigned node ID. Removing an unknown node succeeds.
+    /// The user-assigned ID of the node to remove. The request succeeds even if the cluster has no such node.
     #[prost(string, tag = "1")]
     pub name: String,
     /// Whether to remove the node even if the remaining reachable voters would not form a quorum.
@@ -252,7 +258,7 @@ pub struct RemoveNodeRequest {
 /// A request to transfer leadership to another voter; see [`Operation::StepDown`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct StepDownRequest {
-    /// The node ID of the next leader; empty selects the most up-to-date voter.
+    /// The user-assigned ID of the node that should become the leader. If empty, the most up-to-date voter is chosen.
     #[prost(string, tag = "1")]
     pub name: String,
     /// Whether to wait for the transfer to complete before responding.
@@ -399,8 +405,9 @@ impl Operation {
         Error::new(FailureKind::Unauthorized, format!("remote {name} not authorized"))
     }
 
-    /// Returns where the operation can run. Reads at the levels `none`, `auto` and `linearizable` can run on any node,
-    /// and so can transactions that never take the write lock.
+    /// Returns where the operation can run. Reads at the consistency levels `none`, `auto` and `linearizable` can run
+    /// on any node. A transaction that never takes the write lock can also begin on any node, but its later requests
+    /// must run on the node where it began.
     pub(crate) fn runs_on(&self) -> RunsOn {
         match self {
             Self::Query(sql) | Self::Request(sql) => match sql.read.unwrap_or_default().level() {
@@ -471,8 +478,9 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation is safe to retry. Repeating a node removal or an entry skip is a no-op, and
-    /// repeating a consistency check has the same result. Repeating a leadership transfer, however, would make the new
+    /// Returns whether the operation is safe to retry. Writes and loads are safe to retry only if they have an
+    /// idempotency key. Repeating a node removal or the skipping of a log entry has no further effect, and a
+    /// consistency check does not change the database. Repeating a leadership transfer, however, would make the new
     /// leader step down.
     pub(crate) fn retryability(&self) -> Retryability {
         let has_key = |key: &Option<IdempotencyKey>| key.as_ref().is_some_and(|key| key.origin.is_some());
@@ -539,7 +547,7 @@ fn format_settings_change(change: &SettingsChange) -> String {
     changes.join(" ")
 }
 
-/// Transfers leadership. Unless `request.wait` is set, returns immediately and transfers in the background.
+/// Transfers leadership. If `request.wait` is false, returns immediately and performs the transfer in the background.
 async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) -> Result<(), RouteError> {
     let target = (!request.name.is_empty()).then(|| request.name.clone());
     if let Some(target) = &target {
@@ -561,8 +569,8 @@ async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) ->
     }
 }
 
-/// Checks that `target` can become the leader. This check runs before the transfer starts, so that the error also
-/// reaches a client that does not wait for the transfer.
+/// Checks that the node `target` is a voter other than this node. This check runs before the transfer starts, so that
+/// the error also reaches a client that does not wait for the transfer.
 fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
     if node.peer().name == target {
         return Err(store::Error::AlreadyLeader.into());

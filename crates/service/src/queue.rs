@@ -1,4 +1,5 @@
-//! Queued writes: buffers write requests in memory and proposes them in batches.
+//! Queued writes: buffers write requests in memory and proposes them in batches. A background task, the flusher, builds
+//! the batches.
 //!
 //! ```text
 //!  request ─► reserve memory ─► parse ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
@@ -7,11 +8,13 @@
 //! ```
 //!
 //! Queuing trades durability for throughput. A queued write exists only in this node's memory until its batch is
-//! committed, so the response tells the client only that the write was queued, not that it is durable (D1).
+//! committed. Unless the client waits for the batch, the response therefore confirms only that the write was queued,
+//! not that it is durable (see invariant D1).
 //!
 //! Invariants:
+//!
 //! * Sequence numbers match the order in which requests are queued and applied.
-//! * Memory for a request is reserved before its body is read, and released when its batch finishes (D12).
+//! * Memory for a request is reserved before its body is read, and released when its batch finishes (invariant D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -32,8 +35,8 @@ use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::operation::{ForwardedRequest, Operation, SqlRequest};
 use crate::{Caller, Service, ServiceInner, sql};
 
-/// Maximum total size of the request bodies that are queued or waiting for a slot. Further requests are rejected
-/// immediately.
+/// Maximum memory in bytes that can be reserved by requests that are queued or waiting for a free slot in the queue. A
+/// request that would exceed this limit is rejected immediately.
 const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Bytes counted against the queue's memory limit for each request, in addition to the size of its body.
@@ -47,8 +50,8 @@ pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// batch is in flight.
 const BATCH_BYTES_MAX: usize = QUEUE_BYTES_MAX / 4;
 
-/// Maximum size of a request that is batched with other requests. A log entry that contains a large value gets a much
-/// smaller budget of SQLite VM steps, which could make unrelated requests in the same batch fail.
+/// A request larger than this many bytes is not batched with other requests. A log entry that contains a large value is
+/// allowed far fewer SQLite virtual machine steps, which could make unrelated requests in the same batch fail.
 const BATCHABLE_REQUEST_BYTES_MAX: usize = 1 << 20;
 
 /// Timeout for one attempt to send a batch.
@@ -68,7 +71,7 @@ pub struct WriteQueue {
     tx: mpsc::Sender<QueuedRequest>,
     /// The sequence number of the most recently queued request.
     last_sequence: Mutex<u64>,
-    /// The last sequence number of the most recently finished batch; 0 before the first batch.
+    /// The sequence number of the last request in the most recently finished batch; 0 before the first batch finishes.
     flushed_sequence: AtomicU64,
     /// Limits the queue's memory use, with one permit per byte.
     memory_semaphore: Arc<Semaphore>,
@@ -113,7 +116,8 @@ impl WriteQueue {
         (queue, rx)
     }
 
-    /// Reserves memory for a body of `bytes`. Returns `None` if the queue's memory limit is reached.
+    /// Reserves queue memory for a request whose body is `bytes` bytes long. Returns `None` if the reservation would
+    /// exceed the queue's memory limit.
     pub fn try_reserve(&self, bytes: usize) -> Option<QueueMemoryPermit> {
         let cost = u32::try_from(bytes + REQUEST_OVERHEAD_BYTES).ok()?;
         Arc::clone(&self.memory_semaphore)
@@ -122,8 +126,8 @@ impl WriteQueue {
             .map(QueueMemoryPermit)
     }
 
-    /// Waits for a free slot and queues `statements` on behalf of `identity`. Returns `None` if the flusher has
-    /// stopped.
+    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. Returns `None` if
+    /// the [`QueueFlusher`] task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
@@ -168,14 +172,15 @@ impl WriteQueue {
         let Ok(permit) = permit.map(QueueMemoryPermit) else {
             return;
         };
-        // Queue an empty request as a marker. It completes after everything ahead of it.
+        // Queue an empty request as a marker. It completes only after all requests that were queued before it.
         if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), permit).await {
             // An error means that the flusher has stopped, so there is nothing to wait for.
             queued.done.await.ok();
         }
     }
 
-    /// Returns the last sequence number of the most recently finished batch; 0 before the first batch.
+    /// Returns the sequence number of the last request in the most recently finished batch, or 0 if no batch has
+    /// finished yet.
     pub fn flushed_sequence(&self) -> u64 {
         self.flushed_sequence.load(Ordering::Acquire)
     }
@@ -185,7 +190,8 @@ impl WriteQueue {
         self.tx.max_capacity() - self.tx.capacity()
     }
 
-    /// Returns the memory reserved by requests, including their overhead.
+    /// Returns the number of bytes that requests have currently reserved, including the fixed overhead for each
+    /// request.
     pub fn reserved_bytes(&self) -> usize {
         QUEUE_BYTES_MAX - self.memory_semaphore.available_permits()
     }
@@ -237,8 +243,9 @@ pub(crate) struct QueuedRequest {
 }
 
 impl QueuedRequest {
-    /// Returns whether the request must not be batched with others. This is the case if the request is large or may set
-    /// a PRAGMA, because a PRAGMA would also affect all later statements in the same log entry.
+    /// Returns whether the request must not be batched with others. This is the case if the request is larger than
+    /// [`BATCHABLE_REQUEST_BYTES_MAX`]. It is also the case if the request may set a PRAGMA, because the PRAGMA would
+    /// affect all later statements in the same log entry.
     fn needs_own_entry(&self) -> bool {
         let may_set_pragma =
             |text: &str| begins_with(text, &["PRAGMA"]) || text.contains(';') && contains_word(text, "PRAGMA");
@@ -257,11 +264,14 @@ impl QueuedRequest {
 /// ```
 ///
 /// Invariants:
-/// * A batch that may have been applied keeps its idempotency key, so it is applied at most once (D9).
-/// * All requests in a batch have the same identity, so the leader can check their permissions.
-/// * A batch is retried only if it can still succeed, so it cannot block later batches forever.
+///
+/// * A batch that may have been applied keeps its idempotency key, so it is applied at most once (invariant D9).
+/// * All requests in a batch have the same caller identity, so the leader can check their permissions.
+/// * A batch is retried only after a temporary failure. A permanent failure drops the batch, so that it does not block
+///   later batches.
 pub(crate) struct QueueFlusher {
-    /// Upgraded only while a batch is being sent, so that the flusher does not keep the service alive.
+    /// A weak reference, so that an idle flusher does not keep the service alive. It is upgraded only while a batch is
+    /// being collected and sent.
     service: Weak<ServiceInner>,
     rx: mpsc::Receiver<QueuedRequest>,
     /// A dequeued request that did not fit in the previous batch.
@@ -358,7 +368,7 @@ async fn flush_batch(service: &Service, mut batch: Batch) {
         .flushed_sequence
         .store(batch.sequence, Ordering::Release);
     for waiter in batch.waiters {
-        // A client that is not waiting has dropped its receiver.
+        // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
         waiter.send(result.clone()).ok();
     }
 }
@@ -370,8 +380,8 @@ async fn propose_batch(service: &Service, mut sql: SqlRequest, identity: &Caller
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
     loop {
-        // The store rejects idempotency keys that are too old, so each attempt gets a new key. The exception is when an
-        // earlier attempt may have taken effect: then the key must stay the same.
+        // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
+        // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
         if unknown_outcome_error.is_none()
             && let Ok(backend) = service.backend()
             && let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut)

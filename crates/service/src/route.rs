@@ -16,13 +16,14 @@
 //! the new leader returns the stored reply instead of inserting again.
 //!
 //! Invariants:
+//!
 //! * A write gets its idempotency key before it is first forwarded, and keeps it for all retries, so it is applied at
-//!   most once (D9).
-//! * The leader checks the client's credentials against its own users, even if the forwarding node has already checked
-//!   them.
-//! * An operation that may have been received is not retried unless it has a key or is idempotent.
-//! * An error that guarantees "no effect" only applies to its own attempt. If an earlier attempt may have been
-//!   received, the outcome is unknown.
+//!   most once (invariant D9).
+//! * The leader checks the client's credentials against its own users file, even if the forwarding node has already
+//!   checked them.
+//! * An operation that the leader may have received is not retried unless it has an idempotency key or is idempotent.
+//! * An error that guarantees "no effect" applies only to the attempt that caused it. If the leader may have received
+//!   an earlier attempt of a write, the outcome is unknown.
 
 use std::io;
 use std::time::Duration;
@@ -64,7 +65,8 @@ impl Service {
         let mut route_error = RouteError::NotLeader(None);
         let runs_on = forwarded.operation.as_ref().map_or(RunsOn::Leader, Operation::runs_on);
         if let RunsOn::Node(id) = runs_on {
-            // Boxed to keep the future of the common case small.
+            // Box this future, so that it does not enlarge this function's future in the common case of an operation
+            // that runs locally.
             return Box::pin(self.run_on_node(backend, caller, forwarded, id)).await;
         }
         if backend.node.is_active_leader() || runs_on == RunsOn::AnyNode {
@@ -79,7 +81,8 @@ impl Service {
                 Err(not_leader_error) => route_error = not_leader_error,
             }
         }
-        // Boxed to keep the future of the common case small.
+        // Box this future, so that it does not enlarge this function's future in the common case of an operation that
+        // runs locally.
         Box::pin(self.forward_to_leader(backend, caller, forwarded, encoder, route_error)).await
     }
 
@@ -126,8 +129,8 @@ impl Service {
         })
     }
 
-    /// Runs an operation on the leader, and records it in the audit log. The operation must return a [`WriteReply`],
-    /// not a stream of rows.
+    /// Runs an operation on the leader, and records it in the audit log if this kind of operation is audited. The
+    /// operation must return a [`WriteReply`], not a stream of rows.
     ///
     /// # Errors
     ///
@@ -150,7 +153,8 @@ impl Service {
             ms => Duration::from_millis(ms),
         };
         let backend = self.backend()?;
-        // `run_locally` rejects an operation that this release does not recognize.
+        // An operation that this release does not recognize needs no permission here, because `run_locally` rejects it
+        // below.
         let permission = forwarded
             .operation
             .as_ref()
@@ -375,7 +379,7 @@ struct RetryState<'s> {
     deadline: Instant,
     /// The leader reported by the last node that rejected the operation.
     leader_hint: Option<Peer>,
-    /// The deadline for a leadership transfer in progress.
+    /// When to stop waiting for the leadership transfer that is in progress, if there is one.
     transfer_deadline: Option<Instant>,
     /// Number of requests sent to other nodes.
     attempts: u32,
@@ -401,14 +405,15 @@ impl<'s> RetryState<'s> {
         }
     }
 
-    /// Returns the current leader. If an election is in progress, waits for its winner.
+    /// Returns the current leader. If none is known, waits until the deadline for one to be elected, provided that an
+    /// election is expected to finish or an earlier attempt got no response.
     async fn wait_for_leader(&mut self, caller: &Caller) -> Result<Peer, Error> {
         loop {
             if let Some(leader) = self.leader_hint.take().or_else(|| self.backend.node.leader()) {
                 return Ok(leader);
             }
-            // Fail fast unless an election is expected to finish. After an attempt with an unknown outcome, always wait
-            // for a leader, because only a retry can determine the outcome.
+            // Fail immediately unless an election is expected to finish. After an attempt with an unknown outcome,
+            // always wait for a leader, because only a retry can determine the outcome.
             let should_wait = self.no_response_error.is_some() || self.backend.node.expects_leader();
             if !should_wait || Instant::now() >= self.deadline {
                 let kind = match caller.non_leader_policy {
@@ -442,7 +447,8 @@ impl<'s> RetryState<'s> {
         match result {
             Ok(Ok(response)) => Ok(Served { response, served_by }),
             Ok(Err(RouteError::NotLeader(leader_hint))) => {
-                // A node that just lost leadership may still report itself as the leader.
+                // Ignore a leader hint that names the node that just rejected the request. A node that has just lost
+                // leadership may still report itself as the leader.
                 let new_leader =
                     leader_hint.filter(|leader_hint| !leader_hint.address.is_empty() && leader_hint.id != leader.id);
                 Err(RouteError::NotLeader(new_leader))
@@ -519,7 +525,8 @@ impl<'s> RetryState<'s> {
 
     /// Returns the error to report after the last attempt failed with `error`.
     ///
-    /// `error` only describes that attempt. If an earlier attempt may have been received, the outcome is unknown.
+    /// `error` describes only that attempt. If the operation is not a read and the leader may have received an earlier
+    /// attempt, the returned error reports an unknown outcome.
     fn final_error(&mut self, error: Error, forwarded: &ForwardedRequest) -> Error {
         let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
         match self.no_response_error.take() {
@@ -531,7 +538,7 @@ impl<'s> RetryState<'s> {
 
 /// Connections to the other nodes. This is the crate's only interface to the network.
 ///
-/// `cluster` implements it, and tests use it to inject failures.
+/// The `cluster` crate implements this trait, and tests provide their own implementations to inject failures.
 pub trait Peers: Send + Sync + 'static {
     /// Sends an operation to `leader` once, and resolves when the response begins. Rows are encoded with
     /// [`RowEncoder`]. `attempts` is the number of earlier attempts. The outer error is a transport failure, and the
@@ -616,11 +623,11 @@ impl PeerError {
 /// Inter-node counters, grouped by the section of `/debug/vars` in which they appear.
 #[derive(Clone, Debug, Default)]
 pub struct PeerCounters {
-    /// The `cluster` map.
+    /// Names and values of the counters in the `cluster` section of `/debug/vars`.
     pub cluster: Vec<(&'static str, u64)>,
-    /// The `mux` map.
+    /// Names and values of the counters in the `mux` section of `/debug/vars`.
     pub mux: Vec<(&'static str, u64)>,
-    /// Part of the `store` map.
+    /// Names and values of the inter-node counters in the `store` section of `/debug/vars`.
     pub store: Vec<(&'static str, u64)>,
 }
 
@@ -648,7 +655,8 @@ pub struct NodeDescription {
     /// Whether the node is or was part of a cluster.
     #[prost(bool, tag = "7")]
     pub initialized: bool,
-    /// Why the node is in quarantine, or an empty string if it is not in quarantine.
+    /// Why the node is in quarantine (has stopped serving because its data is corrupt or has diverged), or an empty
+    /// string if it is not in quarantine.
     #[prost(string, tag = "8")]
     pub quarantine: String,
     /// The node's applied index; 0 if the node runs an earlier release that does not report this field.
@@ -663,7 +671,7 @@ pub struct NodeDescription {
     pub cluster: u64,
 }
 
-/// A node's identity on the wire.
+/// A node's identity, as it is encoded in messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub struct PeerRecord {
     /// The node's incarnation: the internal ID that Raft uses, as opposed to the user-assigned `name`.

@@ -14,10 +14,11 @@
 //! determines the outcome.
 //!
 //! Invariants:
+//!
 //! * A statement never runs outside the transaction that its token identifies. If that transaction has ended, the
 //!   statement fails.
 //! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
-//!   (D9).
+//!   for as long as the cluster stores that key (invariant D9).
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::str::FromStr;
@@ -52,11 +53,11 @@ const CACHED_OUTCOMES_MAX: usize = 4096;
 /// Delay before rechecking a transaction that is past its idle timeout but is still running a statement.
 const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// Timeout for resolving a COMMIT whose outcome is unknown.
+/// Timeout for determining the outcome of a COMMIT by appending an abort entry to the log.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Identifies a transaction. The client sends the token with each request. Anyone who has the token can use the
-/// transaction, so it contains an unguessable random ID.
+/// Identifies a transaction. The client sends the token with each request. Any client that has the token and the
+/// required permission can use the transaction, so the token contains an unguessable random ID.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct TransactionToken {
     /// The node that owns the transaction.
@@ -136,7 +137,8 @@ impl FromStr for TransactionToken {
 pub enum SessionMode {
     /// `BEGIN`: acquires the write lock at the first write.
     Deferred = 0,
-    /// `BEGIN IMMEDIATE`: acquires the write lock immediately. COMMIT succeeds unless the lock is lost.
+    /// `BEGIN IMMEDIATE`: acquires the write lock immediately, so COMMIT does not fail with a conflict unless the
+    /// transaction loses the lock.
     Write = 1,
     /// `BEGIN CONCURRENT`: never waits for the write lock. COMMIT may fail with a conflict.
     Concurrent = 2,
@@ -191,7 +193,8 @@ pub struct BeginTransaction {
 }
 
 impl BeginTransaction {
-    /// Creates a request with zeroed counters and the cluster's foreign key setting.
+    /// Creates a request for a transaction in which `last_insert_rowid()`, `changes()` and `total_changes()` start at
+    /// zero, and which uses the cluster's foreign key setting.
     pub fn new(mode: SessionMode) -> Self {
         Self {
             mode: mode.into(),
@@ -378,7 +381,8 @@ impl Sessions {
     }
 
     /// Returns whether `caller` may begin another transaction on this node, which allows `open_max` open transactions.
-    /// Read-only users may fill only half of these slots, so that they cannot lock out writers.
+    /// A read-only user is also rejected once read-only transactions fill half of these slots, so that such users
+    /// cannot lock out writers.
     fn has_capacity(&self, caller: &Caller, open_max: usize) -> bool {
         let open = &self.lock_table().open;
         let read_only_count = || open.keys().filter(|id| is_read_only(**id)).count();
@@ -414,7 +418,8 @@ impl Sessions {
             if !remaining.is_zero() {
                 return remaining;
             }
-            // If the transaction's mutex is locked, a long request is still running, so the transaction is not idle.
+            // Abort the transaction only if its mutex is free. If the mutex is locked, a long request is still running,
+            // so the transaction is not idle.
             if let Ok(mut transaction) = session.transaction.try_lock() {
                 transaction.take();
                 let reason = format!("it was idle for {}", duration::format_duration(idle_timeout));
@@ -492,7 +497,8 @@ impl Service {
         self.run_on_owner(caller, Operation::Transact(statements)).await
     }
 
-    /// Commits a transaction. A retry on any node returns the same outcome.
+    /// Commits a transaction. A retry on any node returns the same outcome, for as long as the cluster stores the
+    /// idempotency key of the COMMIT.
     ///
     /// # Errors
     ///
@@ -502,7 +508,8 @@ impl Service {
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
         authorize_transaction(caller, token.required_permission())?;
         let end = EndTransaction { token, is_commit: true };
-        // Keep half of the timeout for resolving the outcome through the log, in case the owner does not respond.
+        // Give the node that owns the transaction only half of the timeout. If it does not respond, the other half
+        // remains for determining the outcome with `resolve_outcome`.
         let owner_caller = Caller {
             timeout: caller.timeout / 2,
             ..caller.clone()
@@ -589,7 +596,7 @@ impl Service {
             Operation::End(end) if end.is_commit => {
                 // Commit in a separate task, so that the outcome is recorded even if the client disconnects.
                 let (service, caller, token) = (self.clone(), caller.clone(), end.token);
-                let committing = tokio::spawn(async move { service.commit_locally(&caller, token).await });
+                let committing = tokio::spawn(async move { service.commit_owned_transaction(&caller, token).await });
                 let join_error = |_| Error::new(FailureKind::Unknown, "COMMIT ended unexpectedly");
                 committing.await.map_err(join_error)??
             }
@@ -684,9 +691,9 @@ impl Service {
         }
     }
 
-    /// Commits a transaction owned by this node. Boxed to break the async recursion: the COMMIT may be routed like any
-    /// other operation.
-    fn commit_locally<'a>(
+    /// Commits a transaction that this node owns. The future is boxed because it is recursive: if this node is not the
+    /// leader, it passes the COMMIT entry to `Service::run`, which in turn can call this method.
+    fn commit_owned_transaction<'a>(
         &'a self,
         caller: &'a Caller,
         token: TransactionToken,
@@ -700,14 +707,15 @@ impl Service {
             Ok(session) => session,
             Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_reply(index)),
             Err(Some(end)) => return Err(end.into_error()),
-            // This process does not know the transaction, so resolve it through the log.
+            // This process has no record of the transaction, e.g. because the node has restarted. Determine the outcome
+            // by appending an abort entry to the log.
             Err(None) => return self.resolve_outcome(caller, token).await,
         };
         let mut guard = lock_transaction(&session, caller).await?;
         let Some(transaction) = guard.as_mut() else {
             // Another request ended the transaction while this one waited for the lock. Look up the outcome again.
             drop(guard);
-            return self.commit_locally(caller, token).await;
+            return self.commit_owned_transaction(caller, token).await;
         };
         self.check_not_restoring()?;
         let mut outcome = transaction
@@ -739,7 +747,8 @@ impl Service {
         let end = match &reply {
             Ok(reply) => TransactionEnd::Committed { index: reply.index },
             Err(error) if error.outcome() == WriteOutcome::Unknown => {
-                // Do not cache an unknown outcome. A retry must resolve it through the log.
+                // Do not cache an unknown outcome. A retry of the COMMIT must determine the outcome again by appending
+                // an abort entry to the log.
                 guard.take();
                 self.0.sessions.lock_table().open.remove(&id);
                 return reply;
@@ -780,8 +789,8 @@ impl Service {
     }
 
     /// Rolls back a transaction whose owner is unreachable or has no record of it. Appends an abort entry, so that the
-    /// transaction can never commit. The future is boxed to break the async recursion, because the abort is routed like
-    /// any other operation.
+    /// transaction cannot commit later. Fails if the transaction has already committed. The future is boxed because it
+    /// is recursive: the abort entry is passed to `Service::run`, which in turn can call this method.
     fn abort_through_log<'a>(
         &'a self,
         caller: &'a Caller,
@@ -839,7 +848,8 @@ async fn lock_transaction<'s>(
     })
 }
 
-/// Returns the error for a transaction that is not open on this node.
+/// Returns the error for a transaction that is not open on this node. `end` is the transaction's cached outcome, if
+/// there is one.
 fn not_open_error(end: Option<TransactionEnd>) -> Error {
     match end {
         Some(end) => end.into_error(),

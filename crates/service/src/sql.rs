@@ -109,8 +109,8 @@ impl Service {
         }
     }
 
-    /// Proposes a write and waits until it is applied. On failure, the statements and the idempotency key are moved
-    /// back into `sql` so that the request can be forwarded to another node.
+    /// Proposes a write and waits until it is applied. The statements and the idempotency key are moved out of `sql`.
+    /// On failure, they are moved back, so that the request can be forwarded to another node.
     async fn run_write(
         &self,
         backend: &Backend,
@@ -204,7 +204,8 @@ impl Service {
     }
 }
 
-/// Extracts the reply from a response. A peer can send any response type, so a mismatch is an error.
+/// Returns the [`WriteReply`] in `response`. Any other type of response causes an error instead of a panic, because the
+/// response may come from another node.
 pub(crate) fn into_reply(response: OperationResponse) -> Result<WriteReply, Error> {
     match response {
         OperationResponse::Reply(reply) => Ok(reply),
@@ -224,8 +225,8 @@ pub(crate) fn into_body(response: OperationResponse) -> Result<ResponseBody, Err
     }
 }
 
-/// Returns whether any statement is recognizable as a write from its first keyword or its row count condition. This
-/// avoids preparing statements in the common case.
+/// Returns whether any statement is recognizable as a write because of its first keyword or because it has a row count
+/// condition. In the common case, this avoids preparing the statements to classify them.
 fn is_obvious_write(statements: &[Statement]) -> bool {
     const WRITE_KEYWORDS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
     let is_write =
@@ -266,8 +267,8 @@ const FORBIDDEN_PRAGMA_PREFIX: &str = "wal_checkpoint";
 
 /// Rejects a request if any of its SQL strings begins with a disallowed PRAGMA.
 ///
-/// This checks only the first statement of each string, after comments and semicolons. SQLite's authorizer rejects the
-/// same PRAGMAs in later statements when they are prepared.
+/// This checks only the first statement of each string, ignoring any comments and semicolons before it. SQLite's
+/// authorizer rejects the same PRAGMAs in later statements when they are prepared.
 pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
     if statements.iter().any(|statement| is_blocked_pragma(&statement.sql)) {
         return Err(Error::new(FailureKind::Rejected, BLOCKED_PRAGMA_MESSAGE));
@@ -275,8 +276,9 @@ pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Rejects statements that have a row count condition. `reason` explains why conditions are not supported in this
-/// context.
+/// Returns an error if any statement has a row count condition, which is a requirement on the number of rows that the
+/// statement affects. `reason` becomes the start of the error message, and explains why conditions are not supported in
+/// this context.
 pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result<(), Error> {
     if statements.iter().all(|statement| statement.condition.is_none()) {
         return Ok(());
@@ -285,8 +287,8 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
     Err(Error::new(FailureKind::Rejected, text))
 }
 
-/// Rejects a request that contains a disallowed PRAGMA. Also rejects a request for access to the internal tables of
-/// `quorlite run`, unless the caller has [`Permission::Run`].
+/// Rejects a request if one of its SQL strings begins with a disallowed PRAGMA. Also rejects a request for access to
+/// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
 fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
     check_pragmas(&sql.statements)?;
     match sql.application_tables {

@@ -1,4 +1,4 @@
-//! Test support: starts real nodes in temporary directories within milliseconds.
+//! Test support: starts real nodes in this process, each with its own temporary directory.
 #![expect(
     clippy::expect_used,
     reason = "panicking in test support code fails the test, as intended"
@@ -34,7 +34,7 @@ pub struct SingleNode {
 }
 
 impl SingleNode {
-    /// Starts a node, attaches it to `service`, and bootstraps a single-node cluster.
+    /// Starts a node, opens `service` with that node as its store, and bootstraps a single-node cluster.
     pub async fn start(service: Service) -> Self {
         let single_node = Self::start_without_cluster(service).await;
         single_node.bootstrap().await;
@@ -161,7 +161,8 @@ impl Clock for WallClock {
     }
 }
 
-/// A deterministic number sequence that differs for each node in the process.
+/// A deterministic replacement for the random number generator. It produces a different sequence for each node in the
+/// process.
 struct TestRandom(AtomicU64);
 
 impl Default for TestRandom {

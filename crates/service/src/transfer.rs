@@ -6,9 +6,11 @@
 //! request is forwarded to the leader.
 //!
 //! Backup invariants:
-//! * At most [`CHUNKS_MAX`] chunks are buffered for the client. The thread waits while the buffer is full (D12).
-//! * A truncated body always ends with an error, so it cannot be mistaken for a complete backup.
-//! * Dropping the body cancels the backup.
+//!
+//! * At most [`CHUNKS_MAX`] chunks are buffered for the client. The backup thread waits while the buffer is full
+//!   (invariant D12).
+//! * A truncated response body always ends with an error, so it cannot be mistaken for a complete backup.
+//! * Dropping the response body cancels the backup.
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -45,7 +47,8 @@ const CHUNK_BYTES: usize = 64 * 1024;
 /// Disk space needed for a vacuumed backup, as a multiple of the database size.
 const VACUUM_SPACE_PER_DATABASE_BYTE: u64 = 2;
 
-/// How long a follower may take to catch up before it forwards the backup to the leader.
+/// How long a follower may take to catch up with the leader before it forwards the backup request to the leader
+/// instead.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Delay before retrying a chunk of a load.
@@ -94,13 +97,14 @@ impl Service {
         Ok((sql::into_body(served.response)?, applied))
     }
 
-    /// Starts a backup of the local database, and returns it with its revision.
+    /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
+    /// identifies the version of the database's content.
     pub async fn stream_local_backup(&self, backup: BackupRequest) -> Result<BackupStream, Error> {
         Ok(start_local_backup(&self.backend()?.node, &backup).await?)
     }
 
-    /// Starts a gzip-compressed base backup of the local database for the log archive, and returns it with its
-    /// revision.
+    /// Starts a gzip-compressed backup of the local database for use as a base backup in the log archive. Returns the
+    /// backup's byte stream together with its revision, which identifies the version of the database's content.
     ///
     /// # Errors
     ///
@@ -149,12 +153,14 @@ async fn try_backup_on_follower(
         min_index: 0,
         timeout: catch_up_timeout,
     };
-    // `confirm_read` applies its timeout to each of several waits, so also limit the total.
+    // `confirm_read` may wait several times, and applies its timeout to each wait separately. Limit the total time as
+    // well.
     let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_read(read)).await;
     confirmed.ok()?.ok()?;
     match start_local_backup(node, backup).await {
         Ok(result) => Some(Ok((result.body, result.revision.index))),
-        // The table is missing on the leader too, so forwarding would not help.
+        // This node has caught up, so a table that is missing here is missing on the leader too. Forwarding the request
+        // would not help.
         Err(missing @ store::Error::Sqlite(sqlite::Error::NoSuchTable { .. })) => Some(Err(missing.into())),
         Err(error) => {
             warn!(
@@ -173,7 +179,7 @@ pub(crate) async fn start_local_backup(node: &Node, backup: &BackupRequest) -> R
 }
 
 /// Rejects a vacuumed backup if there is not enough disk space for its temporary copy of the database. Otherwise the
-/// copy would fill the disk, and the node would start rejecting writes.
+/// copy could fill the disk, and the node would start rejecting writes.
 fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::Error> {
     if backup.form() != BackupFormat::Compact {
         return Ok(());
@@ -213,7 +219,7 @@ async fn stream_backup(
     let cancel = CancelOnDrop(QueryCancelToken::new());
     let cancel_token = cancel.0.clone();
     let runtime = match form {
-        // No client is waiting for a base backup, so it runs at low priority.
+        // A base backup for the log archive runs at low priority, because no client is waiting for it.
         BackupKind::Archive => environment::transfer_runtime(),
         BackupKind::File(_) | BackupKind::Compact | BackupKind::Sql(_) => Handle::current(),
     };
@@ -249,7 +255,7 @@ async fn stream_backup(
 
 /// A database that can be backed up: the live database, or a database rebuilt by point-in-time recovery.
 trait BackupOrigin: Send + 'static {
-    /// Opens a consistent snapshot of the database for the backup. Blocks.
+    /// Opens a consistent snapshot of the database for the backup. Blocks the calling thread.
     fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error>;
 }
 
@@ -274,7 +280,7 @@ fn write_compressed(backup: BackupSnapshot, sink: &mut BackupSink) -> Result<(),
     gzip.finish().map(drop).map_err(|_| sqlite::Error::Interrupted)
 }
 
-/// Stops the backup if the client has disconnected.
+/// Returns `Break`, which stops the backup, if the write failed. A failed write means that the client has disconnected.
 fn stop_if_disconnected(written: io::Result<()>) -> ControlFlow<()> {
     match written {
         Ok(()) => ControlFlow::Continue(()),
@@ -285,9 +291,9 @@ fn stop_if_disconnected(written: io::Result<()>) -> ControlFlow<()> {
 /// The sending half of a backup's body, owned by the backup thread.
 struct BackupSink {
     tx: mpsc::Sender<BodyChunk>,
-    /// The channel on which `stream_backup` waits for the backup to start, and the revision to send on it with the
-    /// first chunk. An error before the first chunk is sent on this channel instead. `None` once the channel has been
-    /// used.
+    /// The channel on which `stream_backup` waits for the backup to start, and the database revision that is sent on
+    /// that channel when the first chunk is ready. If the backup fails before its first chunk, the error is sent
+    /// instead of the revision. `None` once the channel has been used.
     begun: Option<(oneshot::Sender<Result<Revision, sqlite::Error>>, Revision)>,
     buffer: Vec<u8>,
 }
@@ -295,7 +301,8 @@ struct BackupSink {
 impl BackupSink {
     fn send(&mut self, chunk: BodyChunk) -> io::Result<()> {
         if let Some((begun, revision)) = self.begun.take() {
-            // If the client has disconnected, sending the chunk fails too.
+            // Ignore a failure here. It means that the client has disconnected, in which case sending the chunk below
+            // fails too.
             begun.send(Ok(revision)).ok();
         }
         self.tx
@@ -349,7 +356,7 @@ impl Write for BackupSink {
 }
 
 impl Service {
-    /// Attaches the log archive. Later calls are ignored.
+    /// Sets the reader through which this service accesses the log archive. Later calls are ignored.
     pub fn set_log_archive(&self, reader: Box<dyn LogArchiveReader>) {
         self.log_archive().set(reader).ok();
     }
@@ -456,7 +463,8 @@ impl Service {
         self.wait_and_check_leadership(caller).await?;
         Ok(LoadUpload {
             service: self.clone(),
-            // The caller can only be redirected before the load starts. Chunks are always forwarded.
+            // A client can be redirected to the leader only before the load starts. After that, its chunks are always
+            // forwarded to the leader.
             caller: Caller {
                 non_leader_policy: NonLeaderPolicy::Forward,
                 ..caller.clone()
@@ -482,8 +490,8 @@ impl Service {
         })
     }
 
-    /// Fails with [`FailureKind::DiskFull`] unless `bytes` fit on the database's disk without using the space reserved
-    /// for writes.
+    /// Fails with [`FailureKind::DiskFull`] unless the database's disk can store `bytes` more bytes without using the
+    /// space that is reserved for writes.
     pub fn check_disk_space(&self, bytes: u64) -> Result<(), Error> {
         let available = self.backend()?.node.disk_headroom_bytes();
         if bytes <= available {
@@ -507,7 +515,8 @@ impl Service {
 ///                        └── cancel
 /// ```
 ///
-/// Every step is safe to retry: storing a chunk twice has no effect, and the final request carries an idempotency key.
+/// Each request to the leader is safe to retry: storing a chunk twice has no effect, and the final request carries an
+/// idempotency key whenever it is forwarded.
 pub struct LoadUpload {
     service: Service,
     caller: Caller,
@@ -519,11 +528,13 @@ pub struct LoadUpload {
 }
 
 impl LoadUpload {
-    /// Replicates the next chunk to all nodes, retrying across leader changes. Storing a chunk twice has no effect.
+    /// Replicates the next chunk to all nodes, retrying across leader changes. These retries are safe, because a node
+    /// ignores a chunk that it has already stored.
     ///
     /// # Errors
     ///
-    /// Returns a non-retryable error immediately, or the last error when the caller's timeout expires.
+    /// Fails immediately on an error that cannot be retried. Otherwise, returns the last error when the caller's
+    /// timeout expires.
     pub async fn append_chunk(&mut self, chunk: Bytes) -> Result<(), Error> {
         let deadline = Instant::now() + self.caller.timeout;
         let offset = self.bytes;

@@ -40,25 +40,26 @@ const PROBLEMS_MAX: usize = 100;
 /// Number of VM steps, or pages, between two progress callbacks during a check.
 pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
-/// The contents of the `db` directory.
+/// A listing of the `db` subdirectory of a node's data directory.
 #[derive(Clone, Debug, Default)]
 pub struct DirectoryReport {
-    /// The generation number and path of the current database, or `None` if no database exists yet.
+    /// The generation number and path of the current database, or `None` if no database exists yet. A generation is a
+    /// numbered directory that contains one copy of the database.
     pub current: Option<(u64, PathBuf)>,
     /// Files that the next startup removes: other generations, temporary backup files, and partially written files.
     pub leftovers: Vec<PathBuf>,
-    /// The files of loads in progress.
+    /// The files that store the chunks received so far for each load (database import) in progress.
     pub loads: Vec<LoadFile>,
 }
 
-/// The file of a load in progress.
+/// The file that stores the chunks received so far for a load (database import) in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadFile {
     /// ID of the load.
     pub id: u64,
     /// Path of the file.
     pub path: PathBuf,
-    /// Size of the file.
+    /// Size of the file in bytes.
     pub bytes: u64,
 }
 
@@ -67,19 +68,19 @@ pub struct LoadFile {
 pub struct WalReport {
     /// Path of the file.
     pub path: PathBuf,
-    /// Size of the file.
+    /// Size of the file in bytes.
     pub bytes: u64,
     /// Number of consecutive frames with valid checksums at the start of the file.
     pub frames: u32,
-    /// Number of valid frames up to the last commit. SQLite ignores the rest.
+    /// Number of valid frames up to and including the last commit frame. SQLite ignores any later frames.
     pub committed: u32,
     /// The WAL floor: the number of frames that must be valid, because a checkpoint may have copied them to the
     /// database.
     pub floor: u32,
-    /// Offset of the first invalid frame.
+    /// Byte offset at which the valid frames end, or 0 if the WAL header is invalid.
     pub valid_end: u64,
-    /// Number of frames from `valid_end` onward that have the WAL's current salts, i.e. that were written since the WAL
-    /// last restarted. A nonzero count indicates a torn write or corruption.
+    /// Number of frames from `valid_end` onward that carry the salts in the WAL header, which means that they were
+    /// written since SQLite last restarted the WAL. A nonzero count indicates a torn write or corruption.
     pub trailing_frames: u32,
 }
 
@@ -90,7 +91,7 @@ pub struct DatabaseReport {
     pub page_bytes: u64,
     /// Number of pages, including pages that are only in the WAL.
     pub pages: u64,
-    /// The status of the system tables, with the replica state if it exists.
+    /// Whether the database has Quorlite's system tables and, if it does, the replica state stored in them.
     pub system_tables: SystemTableStatus,
     /// The loads in progress according to the system tables.
     pub loads: Vec<StoredLoad>,
@@ -228,7 +229,8 @@ fn inspect_read_only(path: &Path, mut on_progress: impl FnMut() + Send + 'static
     let page_bytes = query_number("PRAGMA page_size").map_err(Error::sqlite("read the page size"))?;
     let page_bytes = u64::try_from(page_bytes).unwrap_or(0);
     let pages = query_number("PRAGMA page_count").map_err(Error::sqlite("read the page count"))?;
-    // Rows that violate a CHECK constraint are not corruption: the user may have stored them deliberately.
+    // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored the
+    // row deliberately.
     open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
     let mut problems = find_problems(&connection, page_bytes)?;
     let (found, loads) =
@@ -302,7 +304,8 @@ fn read_stored_loads(connection: &Connection) -> Result<Vec<StoredLoad>, Error> 
     load::read_loads(connection)
 }
 
-/// Parses a message from SQLite. If it names a page (numbered from 1), the problem includes that page's offset.
+/// Converts an error message from SQLite into an [`IntegrityProblem`]. If the message mentions a page number (counted
+/// from 1), the result includes the file offset of that page.
 fn parse_problem(text: &str, page_bytes: u64) -> IntegrityProblem {
     let lower = text.to_ascii_lowercase();
     let page = lower.split_once("page ").and_then(|(_, rest)| {
@@ -315,7 +318,8 @@ fn parse_problem(text: &str, page_bytes: u64) -> IntegrityProblem {
     }
 }
 
-/// Returns the cause of `error` without the name of the operation.
+/// Returns SQLite's own message, without the name of the failed operation, if `error` came from SQLite. Returns the
+/// full message of any other error.
 fn error_cause(error: &Error) -> String {
     match error {
         Error::Sqlite { source, .. } => error::sqlite_message(source),
@@ -323,7 +327,8 @@ fn error_cause(error: &Error) -> String {
     }
 }
 
-/// Rejects every operation that would modify a file.
+/// A fault injector that makes every write, truncation and deletion fail, so that an inspection cannot modify the
+/// database.
 struct RejectWrites;
 
 impl FileFaults for RejectWrites {
@@ -354,8 +359,8 @@ const SELECT_INDEXES_WITH_COLLATION: &str = "SELECT DISTINCT i.name, t.name FROM
 /// Prefix of SQLite's message for an index whose entry count differs from its table's row count.
 const WRONG_ENTRY_COUNT_PREFIX: &str = "wrong # of entries in index ";
 
-/// Lower bound for the problem limit that is passed to SQLite's integrity check. With a lower value, a few harmless
-/// problems could use up the limit, which would force a second run.
+/// Lower bound for `N` in `PRAGMA integrity_check(N)`, the maximum number of problems that SQLite reports. With a lower
+/// value, a few harmless problems could reach the limit, and the check would have to run a second time.
 const PROBLEM_LIMIT_MIN: usize = 100;
 
 /// How thorough an integrity check is.
@@ -367,14 +372,14 @@ pub(crate) enum CheckDepth {
     Indexes,
 }
 
-/// The classified output of SQLite's integrity check.
+/// The messages from SQLite's integrity check, grouped by whether they indicate corruption.
 #[derive(Debug, Default)]
 pub(crate) struct IntegrityReport {
     /// Messages that indicate corruption.
     pub(crate) corruption: Vec<String>,
     /// Messages about internally inconsistent virtual tables.
     pub(crate) virtual_table_problems: Vec<String>,
-    /// The reason why part of the database could not be checked.
+    /// The reason why part of the database could not be checked, or `None` if nothing was skipped.
     pub(crate) skip_reason: Option<String>,
     /// Number of reported problems that are not corruption.
     ignored_count: usize,
@@ -420,7 +425,8 @@ pub(crate) fn check_integrity(
         Err(error) if is_unsupported(&error) => error,
         report => return report,
     };
-    // One unsupported table fails the full check, so fall back to checking the tables one by one.
+    // The whole-database check fails if even one table needs an unavailable feature, such as a custom tokenizer. Fall
+    // back to checking the tables one by one, and skip such tables.
     let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
     let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     let mut report = IntegrityReport {
@@ -456,8 +462,8 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
     Ok(suffixes)
 }
 
-/// Returns whether `error` only means that a collation, tokenizer, module or function is unavailable. The file may be
-/// intact.
+/// Returns whether `error` is the generic `SQLITE_ERROR`, which SQLite returns when a collation, tokenizer, module or
+/// function is unavailable. Such an error does not mean that the file is corrupt.
 fn is_unsupported(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::Unknown)
 }
@@ -466,7 +472,8 @@ fn is_unsupported(error: &rusqlite::Error) -> bool {
 struct IntegrityCheck<'c> {
     connection: &'c Connection,
     pragma: &'static str,
-    /// See [`list_ignored_message_suffixes`].
+    /// Messages that end with one of these suffixes concern an index with an unknown collation. See
+    /// [`list_ignored_message_suffixes`].
     ignored_suffixes: Vec<String>,
     corruption_max: usize,
 }
@@ -479,8 +486,9 @@ impl IntegrityCheck<'_> {
         if report.ignored_count == 0 || report.corruption.len() + report.ignored_count < limit {
             return Ok(report);
         }
-        // Ignored problems used up SQLite's limit. Page problems are reported first, but index problems may have been
-        // left out, so run again without a limit.
+        // SQLite stopped at its problem limit, and some of the reported problems were harmless. SQLite reports page
+        // problems first, but it may have stopped before finding index problems, so run the check again without a
+        // limit.
         self.run_pragma(&i32::MAX.to_string())
     }
 
@@ -507,8 +515,8 @@ impl IntegrityCheck<'_> {
         Ok(report)
     }
 
-    /// Returns whether `problem` results from searching an index with an unknown collation. A wrong entry count does
-    /// not depend on the collation, so it is still corruption.
+    /// Returns whether `problem` is a false report caused by searching an index with an unknown collation. A wrong
+    /// number of index entries does not depend on the collation, so that problem still counts as corruption.
     fn is_collation_problem(&self, problem: &str) -> bool {
         !problem.starts_with(WRONG_ENTRY_COUNT_PREFIX) && self.ignored_suffixes.iter().any(|end| problem.ends_with(end))
     }
@@ -576,7 +584,8 @@ fn reindex_all(connection: &Connection) -> rusqlite::Result<()> {
     let indexes: Vec<String> = indexes.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     for index in indexes {
         match connection.execute_batch(&format!("REINDEX main.{index}")) {
-            // Only the original application has this index's collation, so Quorlite never writes to the index.
+            // The index needs a collation that only the application that created the database provides. Skip the index:
+            // SQLite rejects all writes to it, so Quorlite has never modified it.
             Err(error) if is_unsupported(&error) => {}
             rebuilt => rebuilt?,
         }

@@ -11,8 +11,9 @@ use rusqlite::{Connection, OpenFlags};
 use crate::error::Error;
 use crate::ffi::vfs::{self, ClockGuard, VfsClock};
 
-/// Maximum clock skew that is absorbed without moving time backward. Small differences are normal, because node clocks
-/// drift and proposals can be reordered.
+/// How far, in microseconds, a proposal's clock reading may be behind the previous entry's timestamp before
+/// [`next_timestamp`] lets time move backward. Small differences are normal, because node clocks drift and proposals
+/// can be reordered.
 pub const SKEW_MAX_US: i64 = 1_000_000;
 
 /// Returns the timestamp of an entry that was proposed at `clock_us`, given the previous entry's timestamp `last_us`.

@@ -39,10 +39,12 @@ mod tests;
 /// format must be rolled out in a way that replicas do not mistake for divergence.
 const HASH_FORMAT_VERSION: u64 = 1;
 
-/// Maximum snapshot age for [`content_hash`], enough to read a few hundred gigabytes at disk speed.
+/// Maximum time that [`content_hash`] may keep its read transaction open. This is enough to read a few hundred
+/// gigabytes at disk speed.
 const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(600);
 
-/// The names under which SQLite exposes the rowid. A name is unusable in a table that has a column with that name.
+/// The names under which SQLite exposes the rowid. If a table has a column with one of these names, that name refers to
+/// the column instead of the rowid.
 const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
 
 /// Query for the schema rows, excluding Quorlite's system tables.
@@ -111,7 +113,7 @@ pub struct ContentSnapshot {
     snapshot_guard: SnapshotGuard,
 }
 
-/// A streaming hash over rows.
+/// Computes a hash incrementally, one row at a time.
 struct RowHasher<'p> {
     hasher: Xxh3,
     /// Buffers one row, because the hasher is faster with larger inputs.
@@ -128,19 +130,16 @@ struct Table {
 
 /// The key that determines the order of a table's rows.
 enum RowOrderKey {
-    /// The rowid, under an alias that no column shadows.
+    /// The rowid. Contains a name from [`ROWID_NAMES`] that none of the table's columns uses.
     Rowid(&'static str),
-    /// The rowid, which cannot be selected because columns shadow all of its aliases.
+    /// The rowid, which cannot be selected because the table has a column for every name in [`ROWID_NAMES`].
     Shadowed,
-    /// The primary key, as ORDER BY terms.
+    /// The primary key of a `WITHOUT ROWID` table, as ORDER BY terms.
     Primary(Vec<String>),
 }
 
-/// Hashes the current content of the database behind `readers`. Blocks until the whole database has been read.
-///
-/// # Errors
-///
-/// See [`ContentSnapshot::hash`].
+/// Hashes the current content of the database that the pool `readers` is connected to. Blocks until the whole database
+/// has been read.
 pub fn content_hash(readers: &ReaderPool) -> Result<SnapshotHash, Error> {
     let limits = SnapshotLimits {
         age_max: SNAPSHOT_AGE_MAX,
@@ -150,7 +149,8 @@ pub fn content_hash(readers: &ReaderPool) -> Result<SnapshotHash, Error> {
 }
 
 impl ContentSnapshot {
-    /// Takes a snapshot now. It can be hashed later, on any thread.
+    /// Opens a read transaction on the current state of the database. That state can be hashed later, on any thread,
+    /// and is not affected by later writes.
     pub fn pin(
         generation: &Generation,
         options: &DatabaseOptions,
@@ -218,7 +218,8 @@ impl ContentSnapshot {
     /// error, so that the content hash can still be compared with other replicas.
     fn check_integrity(&self) -> Result<IntegrityStatus, Error> {
         let connection = self.snapshot_guard.connection();
-        // Rows that violate a CHECK constraint are not corruption: the user may have stored them deliberately.
+        // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored
+        // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
         match check::check_integrity(connection, CheckDepth::Indexes, 1) {
             Ok(IntegrityReport {
@@ -233,8 +234,8 @@ impl ContentSnapshot {
             Err(error) => {
                 self.snapshot_guard.check_limits()?;
                 let error = SqlError::from(error);
-                // A virtual table can also return SQLITE_CORRUPT. That counts as corruption here, because no user
-                // statement can have caused it.
+                // `SQLITE_CORRUPT` can come from a virtual table as well as from a corrupt page. Both cases count as
+                // corruption here, because the error came from the integrity check and not from a user's statement.
                 if error.primary_code() == ffi::SQLITE_CORRUPT {
                     return Ok(IntegrityStatus::Corrupt(error.message));
                 }
@@ -302,7 +303,8 @@ impl ContentSnapshot {
     }
 }
 
-/// Lists the tables that have a readable rowid, each as its quoted name and a usable rowid alias.
+/// Lists the tables whose rowid can be selected. Each item is the quoted table name and the name that selects the rowid
+/// in that table, such as `rowid` or `oid`.
 pub(crate) fn list_rowid_tables(connection: &Connection) -> rusqlite::Result<Vec<(String, &'static str)>> {
     let mut tables = connection.prepare(SELECT_TABLES)?;
     let found: Vec<(String, bool)> = tables

@@ -1,12 +1,12 @@
-//! Disk failure tracking, reserved disk space for the log, and incremental fsync and deletion of large files.
+//! Disk failure tracking, reserved disk space for the Raft log, and incremental fsync and deletion of large files.
 //!
 //! SQLite's result codes do not reliably distinguish a failing disk from a failing statement. The VFS therefore records
-//! each failure in a thread-local slot, which works because SQLite is synchronous. The caller clears the slot with
-//! [`clear_failure`], runs a statement, and then calls [`check_failure`], regardless of what SQLite returned (D4).
-//! Running out of disk space, memory or file descriptors is reported separately
+//! each failure in a thread-local slot, which works because SQLite performs its I/O on the calling thread. The caller
+//! clears the slot with [`clear_failure`], runs a statement, and then calls [`check_failure`], regardless of what
+//! SQLite returned (invariant D4). Running out of disk space, memory or file descriptors is reported separately
 //! ([`LocalFailure::is_resource_exhausted`]), because the node can wait and retry.
 //!
-//! A file whose fsync has failed is poisoned and is never synced again (D5).
+//! A file whose fsync has failed is marked as *poisoned*, and the process never tries to fsync it again (invariant D5).
 //!
 //! The simulator injects disk faults by registering a [`FileFaults`] implementation for a directory with
 //! [`install_faults`].
@@ -92,7 +92,7 @@ pub struct LocalFailure {
     pub operation: &'static str,
     /// The affected file or directory, if there is one.
     pub path: Option<PathBuf>,
-    /// The error message from the operating system.
+    /// A description of the failure, usually the error message from the operating system.
     pub message: String,
     /// Whether the failure is temporary: the node ran out of disk space, memory or file descriptors, or was not
     /// permitted to create a temporary file.
@@ -139,18 +139,18 @@ thread_local! {
     static RECORDED_FAILURE: RefCell<Option<LocalFailure>> = const { RefCell::new(None) };
 }
 
-/// Installs `faults` for every file under `prefix` that is opened from now on, replacing any injector with the same
-/// prefix.
+/// Installs the fault injector `faults` for every file under the directory `prefix` that is opened from now on.
+/// Replaces any injector with the same prefix.
 ///
-/// Installing an injector simulates a process restart, so files under `prefix` are no longer poisoned.
+/// Installing an injector simulates a process restart, so earlier fsync failures of files under `prefix` are forgotten.
 pub fn install_faults(prefix: impl Into<PathBuf>, faults: Arc<dyn FileFaults>) {
     let prefix = prefix.into();
     remove_faults(&prefix);
     INJECTORS.lock().push((prefix, faults));
 }
 
-/// Removes the fault injector for `prefix` and unpoisons the files under it. Files that are already open keep their
-/// injector.
+/// Removes the fault injector for `prefix`, and forgets earlier fsync failures of files under `prefix`. Files that are
+/// already open continue to use the removed injector.
 pub fn remove_faults(prefix: &Path) {
     INJECTORS.lock().retain(|(installed, _)| installed != prefix);
     POISONED_FILES.lock().retain(|path| !path.starts_with(prefix));
@@ -166,7 +166,8 @@ pub(crate) fn injector_for(path: &Path) -> Option<Arc<dyn FileFaults>> {
         .map(|(_, faults)| Arc::clone(faults))
 }
 
-/// Runs `operation` unless `injector` injects a different outcome through `hook`.
+/// Calls `hook` on `injector` to choose the outcome of `operation`. Runs `operation` only if there is no injector or
+/// the hook returns [`FaultAction::Proceed`].
 pub(crate) fn with_faults(
     injector: Option<&dyn FileFaults>,
     hook: impl FnOnce(&dyn FileFaults) -> FaultAction,
@@ -184,7 +185,8 @@ pub(crate) fn with_faults(
 ///
 /// # Errors
 ///
-/// On failure, `path` is poisoned (D5). The error names the directory.
+/// On failure, `path` is marked with [`poison`] so that its fsync is never retried (invariant D5). The error message
+/// includes the path of the parent directory.
 pub(crate) fn sync_parent_dir(path: &Path, injector: Option<&dyn FileFaults>) -> io::Result<()> {
     let Some(dir) = path.parent() else {
         return Ok(());
@@ -229,11 +231,11 @@ pub(crate) fn write_at(file: &File, path: &Path, offset: u64, data: &[u8]) -> io
     )
 }
 
-/// Fsyncs a file that no connection has open.
+/// Fsyncs a file that no SQLite connection has open.
 ///
 /// # Errors
 ///
-/// On failure, `path` is poisoned and its content must not be used (D5).
+/// On failure, `path` is marked with [`poison`], and the file's content must not be used (invariant D5).
 pub(crate) fn sync_file(path: &Path) -> io::Result<()> {
     sync_with(path, || File::open(path)?.sync_all())
 }
@@ -248,7 +250,8 @@ pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> i
     Ok(())
 }
 
-/// Records that an fsync of `path` failed. All later fsyncs of the file in this process fail too.
+/// Records that an fsync of `path` failed. For the rest of this process, Quorlite's VFS fails every fsync of the file
+/// without attempting it.
 pub(crate) fn poison(path: &Path) {
     POISONED_FILES.lock().insert(path.to_owned());
     ANY_POISONED.store(true, Ordering::Release);
@@ -265,12 +268,12 @@ pub(crate) fn is_resource_exhausted(error: &io::Error) -> bool {
     let has_exhaustion_code = error
         .raw_os_error()
         .is_some_and(|code| EXHAUSTION_CODES.contains(&code));
-    // Injected errors have no errno.
+    // An injected disk-full error has no `errno`, so check the error kind as well.
     has_exhaustion_code || error.kind() == ErrorKind::StorageFull
 }
 
-/// Records a failure in this thread's failure slot. If the slot is occupied, the earlier failure is kept, except that a
-/// permanent failure replaces resource exhaustion.
+/// Records a failure on this thread, for [`check_failure`] to return. If a failure is already recorded, the earlier
+/// failure is kept, except that a permanent failure replaces resource exhaustion.
 pub(crate) fn record_failure(failure: LocalFailure) {
     RECORDED_FAILURE.with_borrow_mut(|recorded| {
         let should_replace = |before: &LocalFailure| before.is_resource_exhausted && !failure.is_resource_exhausted;
@@ -335,9 +338,10 @@ pub fn reserve_free_space(bytes: u64) {
 
 /// Marks the start of a write transaction on this thread.
 ///
-/// Small transactions skip the free space check, so they can be applied as long as the disk has any space left. This
-/// matters when apply is paused at a large write because the disk is nearly full. The leader may then decide to skip
-/// that write, and this node must still be able to commit the small transaction that records the skip.
+/// A transaction may append [`TRANSACTION_UNCHECKED_BYTES`] before its first free space check, so a small transaction
+/// can be applied as long as the disk has any space left. This matters when the node has paused at a large write
+/// because its disk is nearly full. The leader may then decide to skip that write, and this node must still be able to
+/// commit the small transaction that records the decision.
 pub(crate) fn begin_transaction() {
     UNCHECKED_BYTES_LEFT.set(TRANSACTION_UNCHECKED_BYTES);
 }
@@ -366,7 +370,7 @@ pub fn try_claim_space(dir: &Path, bytes: u64) -> bool {
     has_space
 }
 
-/// Bytes written between two fsyncs.
+/// Number of written bytes that makes [`IncrementalSync`] fsync the file.
 const SYNC_CHUNK_BYTES: usize = 2 << 20;
 
 /// Fsyncs a large file incrementally while it is being written, to avoid stalling other fsyncs on the same disk.
@@ -444,7 +448,8 @@ impl FileRemover {
     }
 }
 
-/// Returns the scratch name that `dir` has while it is being deleted. Startup removes directories with such names.
+/// Returns the temporary path to which `dir` is renamed while it is being deleted. Its name starts with
+/// [`SCRATCH_PREFIX`], so the next startup finishes an interrupted deletion.
 fn deletion_path(dir: &Path) -> PathBuf {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     if name.starts_with(SCRATCH_PREFIX) {
@@ -470,7 +475,8 @@ fn remove_incrementally(dir: &Path) {
     }
 }
 
-/// Truncates a file step by step until at most one chunk remains. Skips hard-linked files, which are still in use.
+/// Truncates a file in steps until at most [`REMOVAL_CHUNK_BYTES`] remain. Skips a file that has other hard links,
+/// because its content is still in use under another path.
 fn shrink_file(path: &Path) -> io::Result<()> {
     let metadata = fs::symlink_metadata(path)?;
     if !metadata.is_file() || metadata.nlink() > 1 || metadata.len() <= REMOVAL_CHUNK_BYTES {
@@ -479,7 +485,8 @@ fn shrink_file(path: &Path) -> io::Result<()> {
     truncate_incrementally(&File::options().write(true).open(path)?, metadata.len())
 }
 
-/// Truncates a file of length `bytes` step by step until at most one chunk remains.
+/// Truncates `file`, which is `bytes` bytes long, in steps until at most [`REMOVAL_CHUNK_BYTES`] remain. Pauses after
+/// each step.
 fn truncate_incrementally(file: &File, bytes: u64) -> io::Result<()> {
     let mut left = bytes;
     while left > REMOVAL_CHUNK_BYTES {
@@ -490,8 +497,8 @@ fn truncate_incrementally(file: &File, bytes: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// An unlinked (or soon to be unlinked) file that is deleted on drop. A large file is first truncated on a background
-/// thread, as with [`FileRemover::Incremental`].
+/// A file that has been unlinked, or is about to be, so that the operating system frees its space when it is closed. On
+/// drop, a large file is first truncated in steps on a background thread, as with [`FileRemover::Incremental`].
 #[derive(Debug)]
 pub struct TemporaryFile(File);
 

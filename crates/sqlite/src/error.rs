@@ -17,7 +17,8 @@ const TABLES_SHOWN_MAX: usize = 30;
 /// An error that aborts a database operation on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The VFS or SQLite's allocator reported a disk or memory failure. The node stops applying entries (D4).
+    /// The VFS or SQLite's allocator reported a disk or memory failure, or another local operation failed and cannot be
+    /// retried. The node stops applying entries (invariant D4).
     #[error("node failure: could not {what}: {message}")]
     NodeFailure {
         /// The operation that failed, as a verb phrase such as `sync db.sqlite-wal`.
@@ -37,7 +38,8 @@ pub enum Error {
     /// The entry being applied exceeds this node's memory limit for a write.
     #[error("{0}")]
     OutOfMemory(String),
-    /// The cluster uses extensions that this node does not have. Apply pauses until the node is restarted with them.
+    /// The cluster uses extensions that this node does not have. The node pauses applying log entries until it is
+    /// restarted with those extensions.
     #[error("this node is missing extensions that the cluster uses: {missing}")]
     MissingExtensions {
         /// The names of the missing extensions.
@@ -49,7 +51,7 @@ pub enum Error {
         /// Number of crashes that the entry has caused.
         crashes: u32,
     },
-    /// An earlier fsync of this file failed, and a failed fsync is never retried (D5).
+    /// An earlier fsync of this file failed, and a failed fsync is never retried (invariant D5).
     #[error("could not sync {}: an earlier fsync of this file failed; restart the node", path.display())]
     Poisoned {
         /// The file whose fsync failed.
@@ -72,12 +74,12 @@ pub enum Error {
         /// Describes the problem.
         reason: String,
     },
-    /// The content of a file differs from what was written and fsynced. The database must not be opened (D7).
+    /// The content of a file differs from what was written and fsynced. The database must not be opened (invariant D7).
     #[error("{} is corrupt at offset {offset}: {detail}", path.display())]
     CorruptFile {
         /// Path of the file.
         path: PathBuf,
-        /// Offset of the first corrupt byte.
+        /// Byte offset in the file at which the corruption was detected.
         offset: u64,
         /// Describes the corruption.
         detail: String,
@@ -104,13 +106,13 @@ pub enum Error {
     /// another.
     #[error("timed out waiting for a read connection")]
     Busy,
-    /// A read transaction (snapshot) stayed open for longer than allowed (D10).
+    /// A read transaction (snapshot) stayed open for longer than allowed (invariant D10).
     #[error("database snapshot was open for more than {age_max:?}")]
     SnapshotExpired {
         /// The maximum age of a snapshot.
         age_max: Duration,
     },
-    /// A received database does not match what the sender sent (D7).
+    /// A database received from another node does not match what that node sent (invariant D7).
     #[error("invalid database transfer: {0}")]
     Transfer(String),
     /// A dump requested a table or view that does not exist.

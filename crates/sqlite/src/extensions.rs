@@ -1,8 +1,9 @@
 //! Loads built-in extensions and shared libraries into connections.
 //!
-//! Extensions affect the results of writes, so all replicas must use the same set (D3). A node's flags determine which
-//! extensions are *available* on that node. The cluster settings determine which are *enabled*, and every connection
-//! loads exactly those. For example, a new extension takes effect only after every member has been restarted with it.
+//! Extensions affect the results of writes, so all replicas must use the same set (invariant D3). A node's command-line
+//! flags determine which extensions are *available* on that node. The cluster settings determine which are *enabled*,
+//! and every connection loads only the enabled extensions. For example, a new extension takes effect only after every
+//! member has been restarted with it.
 //!
 //! ```text
 //!  flags ──► available ──leader compares all nodes──► log entry ──► settings ──► enabled ──► connections
@@ -63,9 +64,10 @@ struct ExtensionsState {
 /// The extensions that connections load.
 #[derive(Clone, Debug, Default)]
 struct EnabledExtensions {
-    /// The platform-independent descriptors from the cluster settings.
+    /// The enabled extensions as the cluster settings identify them: by name and, for a library, by its hash on each
+    /// platform.
     descriptors: Vec<entry::ExtensionId>,
-    /// The matching extensions on this node.
+    /// The local extensions that match `descriptors`.
     found: Vec<LocalExtension>,
     /// The names of enabled extensions that this node does not have.
     missing: Vec<String>,
@@ -146,8 +148,8 @@ impl Extensions {
         available.chain(cached).collect()
     }
 
-    /// Deletes cached libraries that are neither available nor enabled. Call this only when no entry that needs them
-    /// remains to be applied.
+    /// Deletes the libraries cached by earlier runs that this node was not started with and that the cluster has not
+    /// enabled. Call this only when no log entry that needs those libraries remains to be applied.
     pub fn remove_unused(&self) {
         let enabled = self.loaded();
         self.0.cached.lock().retain(|library| {
@@ -206,8 +208,9 @@ impl Extensions {
         self.register_built_in(connection, &(Arc::new(connection::fill_random) as FillRandom))
     }
 
-    /// Loads the enabled extensions into a connection that applies log entries, and disables their nondeterministic
-    /// functions (D3). `random` supplies the entry's random bytes.
+    /// Loads the enabled extensions into a connection that applies log entries, and disables the nondeterministic
+    /// scalar functions that shared libraries add (invariant D3). `random` supplies the bytes for `uuid()`, which are
+    /// derived from the log entry's seed.
     pub(crate) fn install_for_writes(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
         disable_nondeterministic_functions(connection, || self.load_libraries(connection))?;
         self.register_built_in(connection, random)
@@ -260,7 +263,8 @@ impl Extensions {
     }
 }
 
-/// Returns an extension's name for messages, followed by its hash if it is a library.
+/// Returns an extension's name for use in messages. If the extension is a library with a hash for this node's platform,
+/// the hash follows in parentheses.
 pub fn display_name(extension: &entry::ExtensionId) -> String {
     match extension.hashes.get(&platform()) {
         Some(hash) => format!("{} ({hash})", extension.name),
@@ -287,7 +291,7 @@ impl BuiltIn {
     /// All built-in extensions, sorted by name.
     pub const ALL: &[Self] = &[Self::Regexp, Self::Uuid, Self::Vec];
 
-    /// Returns the name used in flags.
+    /// Returns the name that identifies this extension in command-line flags and in the cluster settings.
     pub fn name(self) -> &'static str {
         match self {
             Self::Regexp => "regexp",
@@ -435,8 +439,8 @@ pub fn platform() -> String {
 const SELECT_NONDETERMINISTIC_FUNCTIONS: &str =
     "SELECT name, narg FROM pragma_function_list WHERE type = 's' AND flags & 0x800 = 0";
 
-/// Runs `load`, and replaces each nondeterministic function that `load` added to `connection` with a stub that fails.
-/// In a write, such a function could return different results on different nodes (D3).
+/// Runs `load`, and replaces each nondeterministic scalar function that `load` added to `connection` with a stub that
+/// returns an error. In a write, such a function could return different results on different nodes (invariant D3).
 fn disable_nondeterministic_functions(
     connection: &Connection,
     load: impl FnOnce() -> Result<(), Error>,

@@ -11,15 +11,16 @@
 //!                      └─ ForkSnapshot   a read transaction on the replicated database; any thread can abort it
 //! ```
 //!
-//! A fork never commits. Instead, every replica replays its statements during apply
-//! ([`DatabaseWriter::run_transaction`]).
+//! A fork never commits. Instead, the transaction's statements are appended to the Raft log, and every replica replays
+//! them when it applies that entry ([`DatabaseWriter::run_transaction`]).
 //!
 //! Invariants:
-//! * A fork produces the same results as the writer would at the same log position (D3). It uses the writer's
+//!
+//! * A fork produces the same results as the writer would at the same log position (invariant D3). It uses the writer's
 //!   functions, limits, authorizer and settings.
-//! * After a node failure or a snapshot failure, the fork runs no more statements. SQLite would run them outside a
-//!   transaction.
-//! * A connection that has seen such a failure is not reused.
+//! * After a node failure or a failure to read the snapshot, the fork runs no more statements. SQLite may have rolled
+//!   back the transaction, and would then run later statements in autocommit mode.
+//! * A connection on which such a failure has occurred is not reused.
 //!
 //! [`DatabaseWriter::run_transaction`]: crate::DatabaseWriter::run_transaction
 
@@ -54,7 +55,8 @@ mod tests;
 
 /// Size of a fork's prepared statement cache.
 const CACHED_STATEMENTS_MAX: usize = 64;
-/// Page cache size of a snapshot connection. It can be small, because the fork has its own cache.
+/// Page cache size, in pages, of the connection that reads a fork's snapshot. It can be small, because the fork's own
+/// connection caches the same pages.
 const SNAPSHOT_CACHE_PAGES: &str = "16";
 
 /// Error message for a transaction that exceeds [`ForkLimits::wal_bytes_max`].
@@ -94,9 +96,10 @@ impl Default for ForkLimits {
 pub struct ForkOptions {
     /// Whether writes are rejected.
     pub is_read_only: bool,
-    /// Whether foreign keys are enforced, according to [`ReplicaState::settings`](crate::ReplicaState::settings).
+    /// Whether foreign keys are enforced. The caller takes this value from the cluster settings in
+    /// [`ReplicaState::settings`](crate::ReplicaState::settings).
     pub foreign_keys: bool,
-    /// The client session's counters at BEGIN.
+    /// The client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` at BEGIN.
     pub counters: SessionCounters,
     /// Maximum number of VM steps for all writes combined. 0 selects the default.
     pub steps_max: u64,
@@ -135,7 +138,7 @@ struct PoolState {
 }
 
 impl ForkPool {
-    /// Creates a pool that always forks the current generation of `readers`.
+    /// Creates an empty pool. Each fork is opened on the database generation that `readers` is using at that time.
     pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, limits: ForkLimits) -> Self {
         Self {
             readers,
@@ -228,8 +231,8 @@ impl ForkPool {
         self.state.lock().open
     }
 
-    /// Takes an idle connection that matches the current generation and extensions. Closes stale connections along the
-    /// way.
+    /// Takes an idle connection that was opened on the current database generation with the currently enabled
+    /// extensions, and that has not been invalidated. Closes any stale connections that it finds first.
     fn take_idle(&self) -> Option<ForkConnection> {
         let generation = self.readers.generation().number();
         let revision = self.database.extensions.revision();
@@ -288,7 +291,8 @@ struct ForkConnection {
     // Declared before `context` so that it is closed first, because its callbacks refer to the context.
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
-    /// The connection for the next snapshot, or `None` while a snapshot is using it.
+    /// The read connection on which the next snapshot is taken, or `None` while a [`ForkSnapshot`] owns that
+    /// connection.
     reader: Option<CachedConnection>,
     /// The schema version that the connection has cached, or `None` if a transaction may have changed the schema.
     schema_version: Option<[u8; 4]>,
@@ -403,7 +407,8 @@ pub(crate) struct ForkSnapshot {
     page_count: u64,
 }
 
-/// A page could not be read, because the snapshot was aborted or a node failure was recorded.
+/// The error returned when a snapshot page cannot be read. Either the snapshot has been aborted or ended, or the read
+/// failed and a node failure was recorded.
 pub(crate) struct PageUnavailable;
 
 impl ForkSnapshot {
@@ -475,7 +480,8 @@ impl ForkSnapshot {
             let at = offset + filled as u64;
             let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
             let mut copied = 0;
-            // This internal query's memory must not be charged to the client statement that needs the page.
+            // The memory that this internal query allocates must not count toward the large-value limit of the client
+            // statement that needs the page.
             let read = limits::without_value_tracking(|| {
                 system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
                     if let [CellRef::Blob(page)] = row {
@@ -592,8 +598,9 @@ impl Fork {
         outcome
     }
 
-    /// Determines whether a statement's outcome is a real result or was caused by an abort or a limit. SQLite's result
-    /// code cannot distinguish these cases, because SQLite may return any code after an abort or an exceeded limit.
+    /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an
+    /// exceeded limit. The result code cannot distinguish these cases, because SQLite may return any code after an
+    /// abort or an exceeded limit.
     fn classify_outcome(
         &self,
         connection: &ForkConnection,
@@ -628,7 +635,8 @@ impl Fork {
         violation.map_or(Ok(()), Err)
     }
 
-    /// Returns the client session's counters after the last statement.
+    /// Returns the client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` after the last
+    /// statement.
     pub fn counters(&self) -> SessionCounters {
         self.run.counters()
     }
@@ -646,8 +654,9 @@ impl Drop for Fork {
         let Some(mut connection) = self.connection.take() else {
             return;
         };
-        // Reuse the connection only if no statement ended the transaction early. Reuse would also be safe after `OR
-        // ROLLBACK`, but that case is too rare to handle separately.
+        // Reuse the connection only if no statement ended the transaction early, e.g. because of a node failure. Reuse
+        // would be safe if the cause was an `OR ROLLBACK` conflict clause, but that case is too rare to handle
+        // separately.
         if connection.roll_back(&self.snapshot) && !self.has_ended && !connection.cached_connection.should_close() {
             self.slot.return_connection(connection);
         }
@@ -678,8 +687,8 @@ pub struct ForkStatementResult {
     /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
     /// and compares its own result with this hash.
     pub digest: [u8; 16],
-    /// Whether the statement is read-only. The replay at commit can omit such a statement if the database has not
-    /// changed since the fork was opened.
+    /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
+    /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
     pub can_skip: bool,
     /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
     /// if the result may differ between nodes, or if the transaction's reads are too expensive to replay.

@@ -54,10 +54,10 @@ const POINTER_FORMAT: StateFileFormat = StateFileFormat {
 pub struct GenerationStore {
     dir: PathBuf,
     current: Generation,
-    /// The highest generation number so far. Numbers are never reused within a process.
+    /// The number of the most recently created generation. Numbers are never reused within a process.
     last_number: u64,
     remover: FileRemover,
-    /// Cloned into each [`PendingGeneration`], so that the reference count reveals whether any exist.
+    /// Cloned into each [`PendingGeneration`], so that the reference count shows whether any pending generation exists.
     unfinished: Arc<()>,
 }
 
@@ -87,10 +87,10 @@ struct GenerationDir {
 }
 
 impl GenerationStore {
-    /// Opens the current generation in `data_dir`, or durably creates an empty first generation. Also cleans up after a
-    /// crash.
+    /// Opens the current generation in `data_dir`, or durably creates an empty first generation. Also deletes all other
+    /// generations and any scratch directories, which a crash may have left behind.
     ///
-    /// None of the databases may be open.
+    /// No database in `data_dir` may be open when this is called.
     ///
     /// # Errors
     ///
@@ -176,12 +176,13 @@ impl GenerationStore {
         Arc::strong_count(&self.unfinished) > 1
     }
 
-    /// Fsyncs all files of `pending` and durably makes it the current generation. Its database must not be open. The
-    /// previous generation is deleted when its last handle is dropped.
+    /// Fsyncs all files of `pending` and durably makes it the current generation. The database in `pending` must not be
+    /// open. The previous generation is deleted when its last handle is dropped.
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`], only a restart can determine which generation is current. A failed fsync is fatal (D5).
+    /// After an [`Error::Io`], the `current` file may point to either generation, and only a restart can determine
+    /// which. A failed fsync is fatal (invariant D5).
     pub fn switch(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
         let previous = self.make_current(pending)?;
         previous.inner.delete_on_drop.store(true, Ordering::Release);
@@ -196,7 +197,8 @@ impl GenerationStore {
             remove_dir(&old, self.remover)?;
         }
         let previous = self.make_current(pending)?;
-        // If the process crashes before this rename, the next startup deletes the previous generation.
+        // If the process crashes before this rename, the next startup deletes the corrupt database instead of keeping
+        // it for inspection.
         let corrupt_dir = self.dir.join(format!("{CORRUPT_PREFIX}{}", previous.number()));
         fs::rename(previous.dir(), &corrupt_dir).map_err(Error::io(format!("rename {}", previous.dir().display())))?;
         sync_dir(&self.dir)?;
@@ -356,7 +358,8 @@ fn sync_dir(dir: &Path) -> Result<(), Error> {
         .map_err(Error::io(format!("sync directory {}", dir.display())))
 }
 
-/// Fails if a database exists without a pointer file, because there is no way to know which generation is current.
+/// Returns an error if any generation in `found` contains a nonempty database. Called when the `current` file is
+/// missing, in which case there is no way to know which generation is current.
 fn reject_databases_without_pointer(db_dir: &Path, found: &[u64]) -> Result<(), Error> {
     for number in found {
         let database = db_dir.join(number.to_string()).join(DATABASE_FILE);

@@ -16,9 +16,12 @@
 //! This crate does not depend on consensus, networking or JSON.
 //!
 //! Invariants:
-//! * The result of a write depends only on the database and the log entry, never on the node or the connection (D3).
-//! * Quorlite's VFS records every failed read, write and fsync. Such a failure stops the node and never becomes a
-//!   statement's result (D4, D5).
+//!
+//! * The result of a write depends only on the database and the log entry, never on the node or the connection
+//!   (invariant D3).
+//! * Quorlite's VFS records every failed file read, write and fsync. Such a failure never becomes the result of a write
+//!   statement. Instead, the node stops, or pauses and retries if it has only run out of a resource such as disk space
+//!   (invariants D4 and D5).
 
 pub mod check;
 pub mod clock;

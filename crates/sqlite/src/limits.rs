@@ -57,8 +57,8 @@ const RESTRICTED_FUNCTIONS: &[(&str, AllowedOn)] = &[
     // `fileio` or `edit` extension.
     ("edit", AllowedOn::Neither),
     ("writefile", AllowedOn::Neither),
-    // Executes a local file as code. No stricter rule is needed here, because SQLite itself rejects this function on
-    // all connections. Operators use `-extensions-path` to load a library on all nodes.
+    // Executes a local file as code. `AllowedOn::Neither` is not needed here, because SQLite itself rejects this
+    // function on all connections. Operators use `-extensions-path` to load a library on all nodes.
     ("load_extension", AllowedOn::Readers),
     // Returns the content of a local file.
     ("readfile", AllowedOn::Readers),
@@ -75,14 +75,14 @@ const RESTRICTED_TABLES: &[(&str, AllowedOn)] = &[
     ("sqlite_dbpage", AllowedOn::Neither),
     // Exposes the SQL of other clients' statements.
     ("sqlite_stmt", AllowedOn::Neither),
-    // Contains the applied index and counters. The other system tables contain replies to other clients, so
-    // `table_allowed_on` blocks them entirely.
+    // Contains only the replica state, such as the applied index and counters, so readers may query it.
+    // `table_allowed_on` blocks all other system tables, because some of them contain replies to other clients.
     ("sqlite_quorlite", AllowedOn::Readers),
 ];
 
-/// Unrestricted functions whose cost is linear in the size of their arguments, so queries on the fast path may use them
-/// (`for_read::inline`). `like` and SQLite's built-in `instr` are not linear, and `randomblob` is bounded only by the
-/// length limit.
+/// Unrestricted functions whose cost is linear in the size of their arguments, so queries that run inline may use them
+/// (see `read::inline`). `like` and SQLite's built-in `instr` are omitted because they are not linear, and `randomblob`
+/// is omitted because only the length limit bounds its cost.
 const LINEAR_FUNCTIONS: &str = "\
     -> ->> abs avg ceil ceiling changes char coalesce concat concat_ws count date datetime dense_rank first_value floor \
     group_concat hex ifnull iif json json_array json_array_length json_extract json_group_array json_group_object \
@@ -90,8 +90,8 @@ const LINEAR_FUNCTIONS: &str = "\
     octet_length pow quote random rank round row_number sign sqrt strftime substr substring sum time total typeof \
     unixepoch upper";
 
-/// The remaining unrestricted functions. When a SQLite upgrade adds a function, a test fails until it is added to one
-/// of these lists.
+/// The unrestricted functions that are not in [`LINEAR_FUNCTIONS`]. When a SQLite upgrade adds a function, a test fails
+/// until that function is added to this list, [`LINEAR_FUNCTIONS`] or [`RESTRICTED_FUNCTIONS`].
 #[cfg(test)]
 const OTHER_FUNCTIONS: &str = "\
     acos acosh asin asinh atan atan2 atanh bm25 cos cosh cume_dist current_date current_time current_timestamp degrees \
@@ -132,8 +132,9 @@ pub(crate) fn is_linear_function(name: &str) -> bool {
         .any(|linear| name.eq_ignore_ascii_case(linear))
 }
 
-/// Returns the limits that differ from SQLite's defaults on a reader. Depth limits keep their defaults on every
-/// connection, because they also apply when the stored schema is parsed.
+/// Returns the SQLite limits to set on a read connection. Depth limits keep SQLite's defaults on every connection,
+/// because they also apply when the stored schema is parsed, so lowering them could make an existing database
+/// unreadable.
 pub(crate) fn reader_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
     [
         // A loaded file can contain values up to SQLite's own maximum, and those must stay readable.
@@ -145,8 +146,8 @@ pub(crate) fn reader_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
     ]
 }
 
-/// Returns the writer's limits, which are the same on every node. Attached databases are not limited, because VACUUM
-/// attaches one.
+/// Returns the SQLite limits to set on the write connection, which are the same on every node. The limit on attached
+/// databases keeps its default, because VACUUM attaches a temporary database.
 pub(crate) fn writer_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
     [
         (Limit::SQLITE_LIMIT_LENGTH, limits.length_max),
@@ -161,9 +162,8 @@ fn find_rule(rules: &[(&str, AllowedOn)], name: &str) -> Option<AllowedOn> {
     rule.map(|(_, allowed)| *allowed)
 }
 
-/// Stack size of every thread that runs SQLite. This is twice what the most deeply nested statement that passes the
-/// limits needs, as `limits/tests/nesting.rs` verifies. Only the part of the stack that is actually used occupies
-/// memory.
+/// Stack size of every thread that runs SQLite. The most deeply nested statements that the limits accept fit in half of
+/// this size, as `limits/tests/nesting.rs` verifies. Only the part of the stack that is actually used occupies memory.
 pub const STACK_BYTES: usize = 16 << 20;
 
 /// Maximum estimated stack usage of a statement. The same limit applies separately to the chain of views that the
@@ -183,7 +183,8 @@ const SCHEMA_BYTES_MAX: usize = 32 << 20;
 const SCHEMA_TOO_LARGE_MESSAGE: &str =
     "schema is too large: all definitions together are limited to 1,000,000 tokens and 32 MiB";
 
-/// Statements shorter than this skip the size estimate. They have few tokens, and SQLite's parser limits their nesting.
+/// [`check_statement_size`] accepts SQL shorter than this many bytes without estimating its cost. Such a statement has
+/// few tokens, and SQLite's parser limits its nesting.
 const ESTIMATE_SQL_BYTES_MIN: usize = 16 * 1024;
 
 /// Maximum nesting depth of parentheses, which is the limit of SQLite's parser.
@@ -208,7 +209,8 @@ const TOO_MANY_TOKENS_MESSAGE: &str = "statement is too long; split it, or pass 
 /// Stack estimate for one pair of parentheses, or for the top level of a statement.
 #[derive(Clone, Copy, Default)]
 struct ParenthesisGroup {
-    /// The token count of the current comma-separated part.
+    /// The number of tokens in the current part of the group. Commas divide a group into parts, such as the arguments
+    /// of a function.
     tokens: u64,
     /// The stack usage of the most deeply nested group in the current part.
     inner_stack_bytes: u64,
@@ -275,8 +277,8 @@ fn estimate_cost<'q>(sql: &'q str, mut on_token: impl FnMut(&'q str)) -> ParseCo
                 parent.inner_stack_bytes = parent.inner_stack_bytes.max(stack);
                 parent.cte_bytes += if closed.is_cte { stack } else { 0 };
                 if depth == 2 && has_values && !closed.has_names {
-                    // SQLite processes a VALUES row of literals before it parses the next, so these tokens do not
-                    // accumulate.
+                    // SQLite processes each VALUES row of literals before it parses the next row, so the tokens of such
+                    // rows do not accumulate in memory. Exclude them from the count.
                     tokens -= closed.total_tokens;
                 } else {
                     parent.total_tokens += closed.total_tokens;
@@ -356,16 +358,19 @@ pub(crate) fn check_statement_size(sql: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Checks the schema's total token count and length. [`check_schema_memory`] checks its memory usage.
+/// Checks the schema against [`SCHEMA_TOKENS_MAX`] and [`SCHEMA_BYTES_MAX`]. The schema's memory usage is checked
+/// separately, by [`check_schema_memory`].
 ///
 /// # Errors
 ///
-/// The outer error means that the schema could not be read. The inner error is the message for the client.
+/// The outer error means that the schema could not be read. The inner error means that the schema is too large, and
+/// contains the message for the client.
 pub(crate) fn check_schema_size(connection: &Connection) -> rusqlite::Result<Result<(), &'static str>> {
     let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
     let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
     let mut tokens = 0;
-    // A token is at least one byte long, so a shorter schema cannot exceed the token limit.
+    // A token is at least one byte long, so a schema of fewer than `SCHEMA_TOKENS_MAX` bytes cannot exceed the token
+    // limit and does not need to be tokenized.
     if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
         let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
         for text in statement.query_map([], |row| column_text(row, 0))? {
@@ -444,7 +449,8 @@ const READ_MEMORY_PERCENT: u64 = 20;
 /// Percentage of the machine's memory that the entry being applied may use.
 const ENTRY_MEMORY_PERCENT: u64 = 50;
 
-/// Lower bound for each of the two memory shares (reads and apply), which matters on small machines.
+/// Lower bound, in bytes, for both the memory limit for all reads and the memory limit for applying an entry. This
+/// matters on small machines.
 const MEMORY_SHARE_BYTES_MIN: u64 = 64 << 20;
 
 /// The *read memory*: the number of bytes that all reads on this node may use together.
@@ -468,8 +474,9 @@ thread_local! {
     static LARGE_VALUES: RefCell<LargeValues> = const { RefCell::new(LargeValues { allocations: Vec::new(), bytes: 0, bytes_max: 0 }) };
 }
 
-/// Divides `bytes`, the memory of the machine or container, between reads and apply. Sets the limit for all reads
-/// combined, and returns the value for [`SqlLimits::entry_memory_max`]. Reads are unlimited until this is called.
+/// Derives two memory limits from `bytes`, the total memory of the machine or container. Sets the limit for all reads
+/// combined, and returns the limit for applying one log entry, to be used as [`SqlLimits::entry_memory_max`]. Reads are
+/// unlimited until this is called.
 pub fn configure_memory(bytes: u64) -> i64 {
     let part = |percent: u64| {
         let part = (bytes / 100 * percent).max(MEMORY_SHARE_BYTES_MIN);
@@ -484,23 +491,25 @@ pub fn configure_memory(bytes: u64) -> i64 {
 /// | Statement | Condition | Consequence |
 /// | --- | --- | --- |
 /// | read | needs more memory than the node has left for reads | the read fails |
-/// | write | its large values exceed [`SqlLimits::large_value_bytes_max`] | the statement fails on every node (D13) |
-/// | write | exceeds [`SqlLimits::entry_memory_max`] for any reason | apply pauses on this node, and the leader may skip the entry (D4) |
+/// | write | its large values exceed [`SqlLimits::large_value_bytes_max`] | the statement fails on every node (invariant D13) |
+/// | write | exceeds [`SqlLimits::entry_memory_max`] for any reason | this node pauses applying entries, and the leader may skip the entry (invariant D4) |
 ///
-/// Total memory usage never determines the result of a write, because caches and batches differ between nodes (D3). In
-/// contrast, allocations for strings and BLOBs are the same on every node. The allocator recognizes large strings and
-/// BLOBs by a size threshold that no other allocation of a running statement reaches ([`begin_large_value_tracking`]).
+/// Total memory usage never determines the result of a write, because caches and batches differ between nodes
+/// (invariant D3). In contrast, allocations for strings and BLOBs are the same on every node. The allocator recognizes
+/// large strings and BLOBs by a size threshold that no other allocation of a running statement reaches
+/// ([`begin_large_value_tracking`]).
 ///
 /// SQLite runs a statement on a single thread, so all counters are thread-local except for the total of all reads.
 pub(crate) struct MemoryScope(());
 
 impl MemoryScope {
-    /// Starts tracking a read, which fails if it needs more than the remaining read memory.
+    /// Starts tracking the memory of a read. The read fails if it needs more memory than the node has left for reads.
     pub(crate) fn for_read() -> Self {
         Self::begin(true, READ_INCREMENT_BYTES)
     }
 
-    /// Starts tracking a write. If the write needs more than `bytes_max`, apply pauses on this node.
+    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, this node pauses applying
+    /// log entries.
     pub(crate) fn for_write(bytes_max: i64) -> Self {
         Self::begin(false, bytes_max)
     }
@@ -585,7 +594,7 @@ struct MemoryAccount {
     is_read: Cell<bool>,
     /// Whether the current statement exceeded the limit on large values.
     is_value_limit_exceeded: Cell<bool>,
-    /// Whether the current read needed more than the remaining read memory.
+    /// Whether the current read needed more memory than the node had left for reads.
     is_read_memory_denied: Cell<bool>,
     /// Size threshold for large values, or `usize::MAX` if tracking is off.
     threshold_bytes: Cell<usize>,
@@ -637,15 +646,15 @@ fn out_of_memory_message() -> String {
     )
 }
 
-/// Accounts for `bytes` of result rows that are buffered outside SQLite. Returns false if the current statement is a
-/// read and has run out of memory.
+/// Charges `bytes` bytes of result rows, which are buffered outside SQLite, to the current read. Returns false if the
+/// node has no memory left for reads. For a write, this does nothing and returns true.
 pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
     let is_read = MEMORY_ACCOUNT.with(|account| account.is_read.get());
     !is_read || without_value_tracking(|| try_charge_memory(bytes as usize))
 }
 
-/// Reserves part of the node's memory limit for reads, on behalf of client results or statements that are buffered
-/// outside SQLite. The reservation is released on drop.
+/// A reservation of part of the node's memory limit for reads. It covers memory that a [`MemoryScope`] does not track,
+/// such as results or statements that are buffered for a client. The reservation is released on drop.
 #[derive(Debug, Default)]
 pub struct MemoryReservation {
     /// Bytes included in [`READ_MEMORY_USED`].
@@ -653,8 +662,8 @@ pub struct MemoryReservation {
 }
 
 impl MemoryReservation {
-    /// Reservations are rounded down to a multiple of this size. Smaller amounts are therefore not counted, so small
-    /// requests keep working even when large requests have reserved all memory.
+    /// Reservations are rounded down to a multiple of this size. A reservation smaller than this size is therefore not
+    /// counted, so small requests keep working even when large requests have reserved all memory.
     pub const STEP_BYTES: usize = 128 * 1024;
 
     /// Returns whether no memory is reserved.
@@ -695,7 +704,8 @@ impl Drop for MemoryReservation {
     }
 }
 
-/// Converts `bytes` to [`Bytes`] that count against the node's memory limit for reads until they are dropped.
+/// Converts `bytes` to a [`Bytes`] that counts against the node's memory limit for reads until it is dropped. A buffer
+/// smaller than [`MemoryReservation::STEP_BYTES`] is not counted.
 pub fn into_reserved_bytes(bytes: Vec<u8>) -> Bytes {
     if bytes.len() < MemoryReservation::STEP_BYTES {
         return bytes.into();
@@ -705,7 +715,8 @@ pub fn into_reserved_bytes(bytes: Vec<u8>) -> Bytes {
     Bytes::from_owner(ReservedBytes { bytes, _memory: memory })
 }
 
-/// Part of a response, which counts against the read memory until it has been sent to the client.
+/// Part of a response, which counts against the node's memory limit for reads until it has been sent to the client and
+/// dropped.
 struct ReservedBytes {
     bytes: Vec<u8>,
     _memory: MemoryReservation,

@@ -64,8 +64,11 @@ impl Default for DatabaseOptions {
 }
 
 /// Limits on the statements of a write. A write that exceeds a limit fails, so all nodes must use the same limits
-/// (D13). The exceptions are `entry_time_max` and `entry_memory_max`. They depend on the local machine, so exceeding
-/// them never fails a statement directly. Instead, the leader may decide that all nodes skip the log entry.
+/// (invariant D13).
+///
+/// Two limits work differently, because their effect depends on the local machine: `entry_time_max` and
+/// `entry_memory_max`. Exceeding either of them never fails a statement directly. Instead, the leader may decide that
+/// all nodes skip the log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SqlLimits {
     /// Maximum size of a string, BLOB or row, in bytes.
@@ -84,8 +87,8 @@ pub struct SqlLimits {
     /// Maximum total size of the large strings and BLOBs that a write statement keeps in memory at a time. The default
     /// is chosen to fit on the smallest supported node (docs/reference/limits.md).
     pub large_value_bytes_max: u64,
-    /// Maximum memory that an entry may use on this node for any purpose, in bytes. Apply pauses at an entry that needs
-    /// more, and the leader skips the entry if no voter has enough memory.
+    /// Maximum memory, in bytes, that applying an entry may use on this node for any purpose. The node pauses at an
+    /// entry that needs more, and the leader skips the entry if no voter has enough memory.
     pub entry_memory_max: i64,
     /// Maximum bytes of schema that a write request may cause SQLite to reparse. SQLite rereads the whole schema after
     /// every schema change. Parsing the default amount takes a few seconds.
@@ -167,7 +170,8 @@ pub(crate) fn open_fork(
     Ok(connection)
 }
 
-/// Opens a database for exclusive use. Writes are not fsynced, so a crash can corrupt the file.
+/// Opens a database in exclusive locking mode, so that no other connection can use it concurrently. Writes are not
+/// fsynced, so an operating system crash or power loss can corrupt the file.
 pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;

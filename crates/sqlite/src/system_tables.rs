@@ -1,7 +1,7 @@
 //! Quorlite's system tables, which are stored inside the replicated database.
 //!
 //! The applied index and the idempotency keys are committed in the same SQLite transaction as the user's data. After a
-//! crash, the database file therefore identifies exactly which log entries it contains (D2).
+//! crash, the database file therefore identifies exactly which log entries it contains (invariant D2).
 //!
 //! | Table | Content |
 //! | --- | --- |
@@ -12,7 +12,8 @@
 //! | `sqlite_quorlite_loads` | loads in progress (`transfer::load`) |
 //!
 //! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
-//! triggers on them, and `.tables` and `.dump` omit them. They are not part of the content hash.
+//! triggers on them, and the shell commands `.tables` and `.dump` omit them. The tables are not part of the content
+//! hash.
 
 use bytes::Bytes;
 use command::Position;
@@ -39,8 +40,8 @@ pub(crate) const INTERNAL_STATEMENT_TAG: u32 = u32::MAX;
 /// Name prefix of the system tables.
 const SYSTEM_TABLE_PREFIX: &str = "sqlite_quorlite";
 /// Error message for a client statement that accesses the tables in which `quorlite run` stores application files. Only
-/// requests that are marked as coming from `quorlite run` may access them. They are ordinary tables rather than system
-/// tables, so that backups include them.
+/// requests that are marked as coming from `quorlite run` may access those tables. They are ordinary tables rather than
+/// system tables, so that backups include them.
 pub(crate) const APPLICATION_TABLES_ERROR: &str =
     "tables named quorlite_run_… store application files and can only be accessed by `quorlite run`";
 
@@ -72,7 +73,8 @@ const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx,
                      total_changes, membership_term, membership_idx, membership, settings, skips) \
                      VALUES(1,?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)";
 
-/// The single row of `sqlite_quorlite`: all replicated state other than the user's data.
+/// The single row of `sqlite_quorlite`: the replica's log position, along with the counters, membership and settings
+/// that are replicated with the user's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaState {
     /// The last applied entry, or `None` if no entry has been applied.
@@ -99,12 +101,13 @@ pub struct ReplicaState {
 
 impl ReplicaState {
     /// Advances the replicated clock for an entry that was proposed at `clock_us` (microseconds since the Unix epoch).
+    /// The clock can move backward if `clock_us` is far behind it; see [`clock::next_timestamp`].
     pub fn advance_clock(&mut self, clock_us: i64) {
         self.clock_us = clock::next_timestamp(self.clock_us, clock_us);
     }
 
-    /// Returns an identifier for the current content. It is the same on every replica, and changes with every write and
-    /// load.
+    /// Returns an identifier for the current content of the database. Replicas that have applied the same entries have
+    /// the same identifier, and it changes with every write and load.
     pub fn content_id(&self) -> u64 {
         content_id(self.effect, self.clock_us)
     }
@@ -112,7 +115,7 @@ impl ReplicaState {
 
 /// Computes [`ReplicaState::content_id`]. The timestamp is included because every write changes the timestamp, even a
 /// write that leaves the effect hash unchanged. A clock that moves backward can repeat a timestamp, but the effect hash
-/// is then different.
+/// then normally differs.
 pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
     xxh3_64(&[effect.to_le_bytes(), clock_us.to_le_bytes()].concat())
 }
@@ -187,7 +190,8 @@ pub fn create(connection: &Connection, state: &ReplicaState) -> Result<(), Error
     })
 }
 
-/// Adds the system tables that an older database is missing. Has the same requirements as [`create`].
+/// Adds the system tables that an older database is missing. The connection must have no open transaction and no
+/// authorizer.
 pub fn create_missing(connection: &Connection) -> Result<(), Error> {
     with_writable_schema(connection, |connection| connection.execute_batch(CREATE_LOADS_TABLE))
 }
@@ -387,9 +391,9 @@ pub struct StoredReply {
 /// number. There is one window per series.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredWindow {
-    /// The forwarding node's incarnation, which identifies the node.
+    /// The forwarding node's incarnation, a number that uniquely identifies that node.
     pub incarnation: u64,
-    /// Randomly generated ID of the key series.
+    /// The randomly generated ID of the series of keys that this window tracks.
     pub boot: u64,
     /// The log index of the last write with a key from this series.
     pub last_used_index: u64,
@@ -401,7 +405,7 @@ pub struct StoredWindow {
 
 /// Storage for idempotency keys and their replies. The `store` crate decides when they expire.
 ///
-/// All changes are part of the writer's transaction, so a key is committed atomically with its write (D2).
+/// All changes are part of the writer's transaction, so a key is committed atomically with its write (invariant D2).
 impl DatabaseWriter {
     /// Looks up a client's idempotency key.
     pub fn find_key(&self, key: &str) -> Result<Option<StoredKey>, Error> {
@@ -433,7 +437,8 @@ impl DatabaseWriter {
         )
     }
 
-    /// Deletes the client key that was stored at `index`, and its reply.
+    /// Deletes the client idempotency key of the write that was applied at log index `index`, and that write's stored
+    /// reply.
     pub fn delete_key(&self, index: u64) -> Result<(), Error> {
         self.delete_reply(index)?;
         self.run_internal(DELETE_KEY, &[CellRef::Integer(index as i64)])
@@ -450,12 +455,12 @@ impl DatabaseWriter {
         Ok(found)
     }
 
-    /// Returns the position of the oldest stored reply.
+    /// Returns the log index and cumulative size of the oldest stored reply.
     pub fn first_reply(&self) -> Result<Option<StoredReply>, Error> {
         self.query_reply(SELECT_FIRST_REPLY)
     }
 
-    /// Returns the position of the newest stored reply.
+    /// Returns the log index and cumulative size of the newest stored reply.
     pub fn last_reply(&self) -> Result<Option<StoredReply>, Error> {
         self.query_reply(SELECT_LAST_REPLY)
     }

@@ -1,8 +1,9 @@
 //! Fsync, checkpointing and validation of SQLite's write-ahead log (WAL).
 //!
 //! * [`Checkpointer`] copies the WAL into the database file, concurrently with the writer.
-//! * `WalFile` fsyncs the `-wal` file, which makes the applied index durable.
-//! * `WalFloor` records which WAL frames the database file depends on. Those frames are verified at every startup (D7).
+//! * `WalFile` fsyncs the `-wal` file, which makes the applied log entries durable.
+//! * `WalFloor` records which WAL frames the database file depends on. Those frames are verified at every startup
+//!   (invariant D7).
 //! * `WalFrameReader` determines how many frames of a WAL SQLite would accept.
 
 use std::fs::{self, File, OpenOptions};
@@ -63,12 +64,12 @@ impl Checkpointer {
     }
 
     /// Copies as many WAL frames into the database as open read transactions allow, and fsyncs both files. If a reader
-    /// prevented some frames from being copied, those frames are fsynced too. Blocks on disk I/O. Returns `None` if
-    /// another checkpoint is running.
+    /// prevented some frames from being copied, those frames are still fsynced in the WAL. Blocks on disk I/O. Returns
+    /// `None` if another checkpoint is running.
     ///
     /// # Errors
     ///
-    /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (D5).
+    /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (invariant D5).
     /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
     /// still in the WAL.
     pub fn backfill(&mut self) -> Result<Option<CheckpointProgress>, Error> {
@@ -98,10 +99,10 @@ const WRITEBACK_THRESHOLD_BYTES: u64 = 256 * 1024;
 
 /// A database's `-wal` file, with a separate file descriptor for fsync.
 ///
-/// SQLite fsyncs the WAL only during a checkpoint, so Quorlite fsyncs the file itself when the applied index must be
-/// durable. The descriptor stays open, so that the kernel reports writeback errors that occur between two fsyncs.
-/// Closing the descriptor cannot release SQLite's POSIX locks, because SQLite locks only the database and shared-memory
-/// files.
+/// With `synchronous=NORMAL`, SQLite does not fsync the WAL on commit, so Quorlite fsyncs the file itself when the
+/// applied index must be durable. The descriptor stays open, so that the kernel reports writeback errors that occur
+/// between two fsyncs. Closing the descriptor cannot release SQLite's POSIX locks, because SQLite locks only the
+/// database and shared-memory files.
 pub(crate) struct WalFile {
     path: PathBuf,
     file: Option<File>,
@@ -143,11 +144,12 @@ impl WalFile {
         Ok(())
     }
 
-    /// Fsyncs the WAL. If there is no WAL file, all data is in the database file, which was fsynced when it was closed.
+    /// Fsyncs the WAL. If there is no WAL file, nothing needs to be fsynced: all data is then in the database file,
+    /// which was fsynced when it was last closed.
     ///
     /// # Errors
     ///
-    /// [`Error::NodeFailure`] if the fsync fails, and [`Error::Poisoned`] on every later call (D5).
+    /// [`Error::NodeFailure`] if the fsync fails, and [`Error::Poisoned`] on every later call (invariant D5).
     pub(crate) fn sync(&mut self) -> Result<(), Error> {
         if disk::is_poisoned(&self.path) {
             return Err(Error::Poisoned {
@@ -163,7 +165,8 @@ impl WalFile {
         Ok(())
     }
 
-    /// Marks the WAL as poisoned, so that it is never fsynced again (D5), and converts `error` into a node failure.
+    /// Records that an fsync or writeback of the WAL failed, so that the file is never fsynced again (invariant D5),
+    /// and converts `error` into a node failure.
     fn poison(&self, error: &io::Error) -> Error {
         disk::poison(&self.path);
         Error::NodeFailure {
@@ -196,12 +199,12 @@ const FLOOR_MAGIC: [u8; 8] = *b"QRLFLOOR";
 const FLOOR_VERSION: u64 = 1;
 const FLOOR_FILE_BYTES: usize = 40;
 
-/// The WAL floor: the number of WAL frames that must be intact for the database to be consistent (D7).
+/// The WAL floor: the number of WAL frames that must be intact for the database to be consistent (invariant D7).
 ///
 /// SQLite silently ignores a WAL from the first frame with a bad checksum onward. Suppose that a checkpoint has copied
 /// frames 1 to 100 into the database, and a bit then flips in frame 50. SQLite would serve the old pages in frames 1 to
 /// 49 on top of the newer database file. To detect this, a checkpoint first durably records the last frame that it may
-/// copy, in a separate file. [`verify_floor`] requires those frames at every startup.
+/// copy, in a separate file. At every startup, [`verify_floor`] checks that all frames up to that frame are valid.
 ///
 /// ```text
 ///  checkpoint:  fsync WAL ──► write and fsync floor (salts, frames) ──► copy pages, fsync database
@@ -214,14 +217,16 @@ const FLOOR_FILE_BYTES: usize = 40;
 /// ```
 ///
 /// Invariants:
+///
 /// * No frame above the floor is copied, and no frame below it is overwritten until the WAL restarts.
 /// * The floor covers only fsynced frames, so a power loss is never mistaken for corruption.
-/// * The file fits in one sector and is overwritten in place. The floor never decreases while the salts stay the same.
+/// * The floor file fits in one sector and is overwritten in place. The floor never decreases while the salts stay the
+///   same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WalFloor {
     /// The salts from the WAL header, which change whenever the WAL restarts.
     pub(crate) salts: [u8; 8],
-    /// Number of frames from the start of the WAL.
+    /// Number of frames, counted from the start of the WAL, that must be intact.
     pub(crate) frames: u32,
 }
 
@@ -241,8 +246,9 @@ pub(crate) enum LastClosedBy {
 ///
 /// # Errors
 ///
-/// [`Error::NodeFailure`] if the disk fails, and [`Error::Poisoned`] on every later call (D5). [`Error::Io`] if the
-/// disk is full. [`Error::CorruptFile`] or [`Error::UnrecognizedFile`] if the existing floor file is invalid.
+/// [`Error::NodeFailure`] if the disk fails, and [`Error::Poisoned`] on every later call (invariant D5). [`Error::Io`]
+/// if disk space or file descriptors run out. [`Error::CorruptFile`] or [`Error::UnrecognizedFile`] if the existing
+/// floor file is invalid.
 pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error> {
     let path = disk::sidecar_path(database, FLOOR_SUFFIX);
     if disk::is_poisoned(&path) {
@@ -378,8 +384,10 @@ fn read_u64_le(bytes: &[u8; FLOOR_FILE_BYTES], offset: usize) -> u64 {
 }
 
 /// Writes and fsyncs the floor file. For a new file, the directory is fsynced first, so that the content is never
-/// durable without the directory entry. A failed fsync is never reported as resource exhaustion, even for ENOSPC,
-/// because the caller retries after resource exhaustion, and an fsync must not be retried (D5).
+/// durable without the directory entry.
+///
+/// A failed fsync is never reported as resource exhaustion, even if the cause is `ENOSPC`. The caller retries after
+/// resource exhaustion, and an fsync must not be retried (invariant D5).
 fn write_floor(path: &Path, bytes: &[u8; FLOOR_FILE_BYTES], is_new: bool) -> io::Result<()> {
     let injector = disk::injector_for(path);
     let injector = injector.as_deref();
@@ -519,8 +527,8 @@ impl WalFrameReader {
         self.committed_frames
     }
 
-    /// Reads from the first invalid frame to the end of the file, and returns how many of those frames have the current
-    /// salts.
+    /// Reads from the first invalid frame to the end of the file, and returns how many of those frames carry the salts
+    /// in the WAL header. Call this after [`Self::read_valid_frames`] has read all valid frames.
     pub(crate) fn count_trailing_frames(&mut self) -> io::Result<u32> {
         let mut trailing = 0;
         while !self.is_at_eof {

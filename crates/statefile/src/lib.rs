@@ -37,15 +37,17 @@ pub enum Error {
     Corrupt {
         /// The path of the file.
         path: PathBuf,
-        /// Description of the corruption, phrased to follow the path.
+        /// A description of the corruption, e.g. `has an unknown magic number`. The error message consists of the path
+        /// followed by this text.
         what: String,
     },
-    /// The file has an unsupported version, which means that a newer release wrote it.
+    /// The file has an unsupported format version, which is assumed to mean that a newer release wrote it.
     #[error("{} {what}", path.display())]
     NewerVersion {
         /// The path of the file.
         path: PathBuf,
-        /// The file's version and a hint for the operator, phrased to follow the path.
+        /// The file's version and a hint for the operator. The error message consists of the path followed by this
+        /// text.
         what: String,
     },
     /// An I/O operation failed.
@@ -83,7 +85,8 @@ impl StateFileFormat {
     /// Writes `record` to a temporary file, calls `sync` on that file, and renames the file to `path`.
     fn write_and_rename(self, path: &Path, record: &impl Message, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
         let temp_path = path.with_extension("new");
-        // Only the node needs to read these files, and some of them contain secrets.
+        // Restrict access to the file's owner, because only the node reads these files and some of them contain
+        // secrets.
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)

@@ -25,8 +25,9 @@ pub struct Config {
     pub voter: bool,
     /// Interval at which the leader sends heartbeats.
     pub heartbeat_interval: Duration,
-    /// How long a follower trusts the current leader after each request from that leader (the leader's lease). Without
-    /// further contact, the follower starts an election after a random 1.5 to 2 times this duration.
+    /// Base duration of the election timeout. After each request from the leader, a follower considers that leader
+    /// alive for this long (the leader's lease). If there is no further contact, the follower starts an election after
+    /// a random delay of 1.5 to 2 times this duration, counted from the last request.
     pub election_timeout: Duration,
     /// Whether to enforce foreign keys (`-fk`).
     pub foreign_keys: bool,
@@ -49,16 +50,17 @@ pub struct Config {
     /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind. If this is
     /// zero, only a few trailing entries are retained, so that slow followers can catch up without a snapshot transfer.
     pub retained_log_bytes: u64,
-    /// WAL size that triggers a checkpoint. Zero means twice the default.
+    /// WAL size in bytes that triggers a checkpoint. Zero selects twice the default size.
     pub snapshot_wal_bytes: u64,
     /// Maximum time that a proposal may wait to be appended to the log.
     pub apply_timeout: Duration,
     /// Minimum free disk space for accepting writes, in bytes.
     pub disk_watermark: u64,
-    /// Maximum age of a read transaction. Older reads are canceled (D10).
+    /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
+    /// indefinitely (invariant D10).
     pub read_age_max: Duration,
-    /// Number of log entries between two recorded effect hashes. An effect hash is a running hash of the changes made
-    /// by all writes so far. Nodes compare these hashes to detect divergence.
+    /// Number of log entries between two recorded effect hashes. An effect hash is a running hash of the results of all
+    /// writes so far, such as their row counts and error codes. Nodes compare these hashes to detect divergence.
     pub effect_hash_entries: u64,
     /// Interval at which nodes fetch each other's state hashes to detect divergence.
     pub compare_interval: Duration,
@@ -91,8 +93,8 @@ impl Config {
     /// Returns the default configuration for a voter.
     ///
     /// The leader sends a heartbeat every 100 ms. A follower starts an election after 400 ms without contact plus a
-    /// random 200 to 400 ms, so a failed leader is replaced within a second. These values were chosen by measurement;
-    /// see docs/operations/troubleshooting.md.
+    /// random 200 to 400 ms, so a failed leader is usually replaced within a second. These values were chosen by
+    /// measurement; see docs/operations/troubleshooting.md.
     pub fn new(dir: PathBuf, name: String, address: String) -> Self {
         Self {
             dir,
@@ -137,8 +139,8 @@ impl Config {
 pub struct TransactionLimits {
     /// Maximum number of concurrent transactions on this node. Each one keeps a snapshot of the database open.
     pub open_max: usize,
-    /// Whether transactions use the write lock. Disabling the lock makes conflicts more frequent, but has no other
-    /// effect.
+    /// Whether interactive transactions take the write lock, which lets only one transaction write at a time. Disabling
+    /// the lock makes conflicts at COMMIT more frequent, but does not affect correctness.
     pub uses_write_lock: bool,
     /// How long the holder of the write lock may be idle while another transaction is waiting for the lock.
     pub write_lock_idle_max: Duration,

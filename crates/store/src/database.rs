@@ -100,7 +100,7 @@ impl Databases {
         &self.options.extensions
     }
 
-    /// Returns the clock that readers use.
+    /// Returns the monotonic clock that is used to measure how long a read snapshot has been open.
     pub(crate) fn clock(&self) -> MonotonicClock {
         Arc::new(Instant::now)
     }
@@ -136,8 +136,8 @@ impl Databases {
         self.generations.lock().begin_generation()
     }
 
-    /// Waits until no new generation is being written. A canceled transfer keeps writing to its generation until its
-    /// current step ends.
+    /// Waits until no new generation is being written. Even a canceled database transfer keeps writing to its
+    /// generation until the blocking operation in progress has finished.
     pub(crate) async fn wait_for_pending_generations(&self) {
         while self.generations.lock().is_building() {
             tokio::time::sleep(PENDING_POLL_INTERVAL).await;
@@ -148,7 +148,7 @@ impl Databases {
     ///
     /// # Errors
     ///
-    /// Fails if an fsync fails. The process must then exit (D5).
+    /// Fails on an I/O error. If an fsync failed, the process must exit (invariant D5).
     pub fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, sqlite::Error> {
         let previous = self.current();
         let current = self.generations.lock().switch(pending)?;

@@ -178,7 +178,7 @@ pub(crate) async fn run_transfer_step<R: Send + 'static>(
     }
 }
 
-/// A clock counts as skewed if it differs from the median clock by more than this.
+/// A clock counts as skewed if it differs from the median of all nodes' clocks by more than this many microseconds.
 const SKEW_MAX_US: i64 = 1_000_000;
 
 /// Maximum round-trip time for measuring a peer's clock offset. Slower responses make the estimate too imprecise.
@@ -186,8 +186,9 @@ const ROUND_TRIP_MAX_US: i64 = 500_000;
 
 /// This node's clock, and its offsets from the other nodes' clocks.
 ///
-/// Writes are stamped with the leader's time, so a skewed clock ends up in the data. Nodes exchange their current time
-/// along with their state hashes, and treat the median clock as correct.
+/// Writes are stamped with the leader's time, which SQL functions such as `datetime('now')` return. A skewed clock can
+/// therefore put incorrect timestamps into the data. Nodes exchange their current time along with their state hashes,
+/// and treat the median clock as correct.
 pub(crate) struct ClockMonitor {
     local: Arc<dyn Clock>,
     /// How far each node's clock was ahead of this node's clock when that node last responded, in microseconds.
@@ -260,8 +261,8 @@ impl ClockMonitor {
         *known = skews;
     }
 
-    /// Logs that write timestamps went backward at `index`, from `before_us` to `now_us`. The message names the node
-    /// whose clock is the likely cause.
+    /// Logs that write timestamps went backward at `index`, from `before_us` to `now_us`. If any nodes are known to
+    /// have skewed clocks, the message names them as the likely cause.
     pub(crate) fn warn_time_went_backward(&self, index: u64, before_us: i64, now_us: i64) {
         let skews = self.skews_us();
         let names: Vec<String> = skews

@@ -1,4 +1,4 @@
-//! The store's error type, and what each error implies about the outcome of a write (D9).
+//! The store's error type, and what each error implies about the outcome of a write (invariant D9).
 
 use std::io;
 use std::path::PathBuf;
@@ -38,7 +38,8 @@ pub enum Error {
         /// Minimum free disk space for accepting writes, in bytes.
         watermark: u64,
     },
-    /// Apply is paused, e.g. until disk space is available. The request was definitely not appended.
+    /// This node has paused applying log entries, e.g. until disk space is available. The request was definitely not
+    /// appended.
     #[error("{0}")]
     ApplyPaused(String),
     /// This node's database is corrupt or has diverged from the majority. The node serves no requests until it has
@@ -60,8 +61,8 @@ pub enum Error {
     /// The local data is older than the read's freshness bound allows.
     #[error("stale read")]
     StaleRead,
-    /// A read timed out waiting for an entry to be applied. The message is rqlite's, which clients may depend on. "fsm"
-    /// is rqlite's term for the state machine.
+    /// A read timed out waiting for an entry to be applied. The message matches rqlite's, because clients may depend on
+    /// it. "fsm" is rqlite's term for the state machine.
     #[error("index {index}: timeout waiting for fsm")]
     ReadTimeout {
         /// The log index that the read waited for.
@@ -95,7 +96,7 @@ pub enum Error {
     Unskippable {
         /// Index of the entry.
         index: u64,
-        /// Why the entry cannot be skipped.
+        /// Why the entry cannot be skipped. The error message inserts this text after `entry <index>`.
         what: &'static str,
     },
     /// Skipping the entry is unsafe because it may already have taken effect.
@@ -159,7 +160,8 @@ pub enum Error {
     /// The Raft log failed.
     #[error("log")]
     Log(#[from] log::Error),
-    /// SQLite failed for a reason that is local to this node. Such a failure is never the result of a statement (D4).
+    /// SQLite failed for a reason that is local to this node, such as a disk error. Such a failure is never recorded as
+    /// a statement's result (invariant D4).
     #[error("database")]
     Sqlite(#[from] sqlite::Error),
 }
@@ -205,7 +207,7 @@ impl Error {
     }
 }
 
-/// What is known about the outcome of a failed write (D9).
+/// What is known about the outcome of a failed write (invariant D9).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteOutcome {
     /// The write was not appended, so it is safe to retry.

@@ -1,8 +1,9 @@
 //! Divergence detection state: health reports, quarantine and database verification.
 //!
-//! Replicas that have applied the same entries should be identical (D3), but a bug or a bad disk can make them diverge.
-//! Nodes therefore compare hashes of their databases. For example, if two of three voters report the same content hash
-//! at index 1000 and the third reports a different one, the third node enters quarantine and resyncs from the leader.
+//! Replicas that have applied the same entries should be identical (invariant D3), but a bug or a bad disk can make
+//! them diverge. Nodes therefore compare hashes of their databases. For example, if two of three voters report the same
+//! content hash at index 1000 and the third reports a different hash, the third node enters quarantine (stops serving)
+//! and resyncs (downloads the leader's database).
 //!
 //! ```text
 //!  apply ──► effect hash every 256 entries ──────┐
@@ -13,12 +14,14 @@
 //! ```
 //!
 //! Invariants:
+//!
 //! * Only hashes of the same kind at the same index are compared. A majority of all voters decides which hash is
 //!   correct. Without a majority, the nodes only raise an alarm.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
-//! * A database that was received from another node shares one vote with its source until a verification confirms it.
+//! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
+//!   until a verification confirms the received database.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -56,7 +59,7 @@ mod tests {
 pub struct DatabaseHealth {
     /// Why this node is in quarantine, or `None` if it is not.
     pub quarantine: Option<String>,
-    /// Number of times that this process has entered quarantine or started in it.
+    /// Number of times that this process has entered quarantine. Starting up in quarantine also counts.
     pub quarantines: u64,
     /// The reason for the most recent quarantine, or empty if there was none.
     pub last_quarantine: String,
@@ -72,8 +75,8 @@ pub struct DatabaseHealth {
     pub effect: Option<StateHash>,
     /// The latest content hash, which covers all user data in the database.
     pub content: Option<StateHash>,
-    /// The metadata hash from the latest verification. It covers Quorlite's internal state: idempotency keys and
-    /// unfinished `/db/load` imports.
+    /// The hash of Quorlite's system tables from the latest verification. It covers the replica state (e.g. membership
+    /// and settings), idempotency keys with their replies, and unfinished `/db/load` imports.
     pub internal_state: Option<StateHash>,
     /// The result of SQLite's integrity check from the latest verification.
     pub integrity_check: Option<StateHash>,
@@ -122,7 +125,7 @@ pub(crate) struct HealthReport {
     /// How many times the node's process has been in quarantine, and the most recent reason. The count lets peers
     /// notice a quarantine that began and ended between two polls.
     pub quarantines: (u64, String),
-    /// True if the node requests a cluster-wide verification, because it has read corrupt pages or received its
+    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages or received its
     /// database from a peer.
     pub is_suspect: bool,
     /// The peer from which the node received its database. `None` if the database was built locally or a verification
@@ -144,8 +147,9 @@ pub(crate) struct HealthReport {
     /// The last term in which the node may have been the leader before its current process started, or `u64::MAX` while
     /// clients are waiting for writes that the node proposed.
     ///
-    /// The node may have acknowledged a write of this term or an earlier one to a client, even if its applied index
-    /// does not show that. The leader checks this before it skips an entry.
+    /// The node may have acknowledged a write of this term or an earlier term to a client, even if the node's applied
+    /// index is lower than the write's index. The leader checks this field before it skips an entry, to avoid
+    /// discarding an acknowledged write.
     pub last_leader_term: u64,
 }
 
@@ -202,7 +206,8 @@ impl ReplicaHealth {
         state.peers.get(&peer).is_some_and(|report| report.quarantine.is_some())
     }
 
-    /// Returns whether `peer` reported a blocked entry.
+    /// Returns whether `peer` reported that it is blocked on a log entry, e.g. because applying the entry crashed its
+    /// process.
     pub(crate) fn has_blocked_entry(&self, peer: NodeId) -> bool {
         let state = self.state.lock();
         state
@@ -305,7 +310,7 @@ impl ReplicaHealth {
             self.is_suspect.store(state.origin.is_some(), Ordering::Relaxed);
         }
         if let Err(error) = self.quarantine.leave() {
-            // This is harmless, because the file refers to the previous generation.
+            // The leftover quarantine file is harmless, because it refers to the previous generation.
             warn!(%error, "could not remove obsolete quarantine file");
         }
         Ok(())
@@ -343,7 +348,8 @@ const QUARANTINE_FORMAT: StateFileFormat = StateFileFormat {
 /// The contents of the `quarantine` file.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct QuarantineRecord {
-    /// The generation that is corrupt or has diverged.
+    /// The number of the database generation that is corrupt or has diverged. Each replacement of a node's database
+    /// creates a new generation.
     #[prost(uint64, tag = "1")]
     generation: u64,
     /// A human-readable reason for the quarantine.
@@ -368,7 +374,7 @@ pub(crate) struct Quarantine {
     /// Mirrors `reason.is_some()` without a lock, because every request checks it.
     is_active: AtomicBool,
     reason: Mutex<Option<String>>,
-    /// How many times this process has entered quarantine or started in it, and the most recent reason.
+    /// How many times this process has entered quarantine, including at startup, and the most recent reason.
     history: Mutex<(u64, String)>,
     /// The generation named in the file, or `None` if the file is missing or unreadable.
     persisted_generation: Mutex<Option<u64>>,
@@ -439,8 +445,11 @@ impl Quarantine {
         self.history.lock().clone()
     }
 
-    /// Quarantines `generation`. Blocks for two fsyncs. The state is durable on return unless the file could not be
-    /// written, which is logged.
+    /// Puts the node in quarantine because database generation `generation` is corrupt or has diverged. Does nothing if
+    /// the node is already in quarantine.
+    ///
+    /// Blocks for two fsyncs. The quarantine is durable on return, unless the quarantine file could not be written.
+    /// That failure is only logged.
     pub(crate) fn enter(&self, generation: u64, reason: &str) {
         if self.is_active() {
             return;
@@ -590,7 +599,7 @@ impl DatabaseOrigin {
     fn remove(self) {
         info!("the database received from another node passed verification");
         if let Err(error) = statefile::remove(&self.path) {
-            // This is harmless. The database is verified again after a restart.
+            // The leftover origin file is harmless. It only causes the database to be verified again after a restart.
             warn!(%error, "could not remove the file that records where the database came from");
         }
     }
@@ -600,8 +609,8 @@ impl DatabaseOrigin {
 /// the WAL file keeps growing.
 const VERIFICATION_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// Replaces [`VERIFICATION_TIME_MAX`] for a verification at idle priority. The limit is shorter because such a
-/// verification may get almost no CPU time on a busy node.
+/// Used instead of [`VERIFICATION_TIME_MAX`] for a verification at idle CPU priority. The limit is shorter because such
+/// a verification may get almost no CPU time on a busy node, and is then retried at a higher priority.
 const IDLE_VERIFICATION_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Starts verifying this node's database at `index`, which must be the last applied entry. Pins a snapshot (opens a
@@ -613,9 +622,10 @@ const IDLE_VERIFICATION_TIME_MAX: Duration = Duration::from_secs(60);
 /// ```
 ///
 /// Invariants:
+///
 /// * The hashes describe the state immediately after the entry, regardless of batch boundaries.
 /// * Only one verification runs at a time, for at most [`VERIFICATION_TIME_MAX`], because the WAL cannot be reset while
-///   a snapshot is pinned (D10).
+///   a snapshot is pinned (invariant D10).
 /// * Verifications run at idle priority until one times out. All later verifications run at the higher priority that
 ///   database transfers use.
 /// * The verification thread only reads, and takes no locks that other threads wait for, because a low-priority thread
@@ -706,8 +716,9 @@ impl Verification {
         let index = self.index;
         match verified {
             Ok(verified) => {
-                // Record the integrity check first. Otherwise the content hash of a corrupt database could count as
-                // evidence against other nodes.
+                // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the
+                // content hash of a corrupt database without the failed check, and count that hash as a vote against
+                // intact nodes.
                 match &verified.integrity {
                     IntegrityStatus::Intact => self.record_hash(HashKind::IntegrityCheck, INTACT),
                     IntegrityStatus::Corrupt(problem) => {

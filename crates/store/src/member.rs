@@ -75,7 +75,7 @@ pub enum SkipCheck {
     /// Rejects the skip if any voter has applied the entry or is unreachable.
     CheckVoters,
     /// Like `CheckVoters`, but also rejects the skip if a former leader may have acknowledged the write to its client,
-    /// or may still do so.
+    /// or may still acknowledge it.
     Unacknowledged,
     /// Skips the entry without any check, even though the write may have been acknowledged to its client.
     Force,

@@ -6,7 +6,7 @@
 //!  proposed ─queue─► appended ─flush─► fsynced locally ─replicate─► committed ─apply─► applied ─reply─► responded
 //! ```
 //!
-//! All metrics are atomics, so recording never blocks. No decision depends on a metric.
+//! All metrics are atomics, so recording never blocks. Metrics are only reported, and never affect the node's behavior.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -24,8 +24,8 @@ pub const BUCKET_BOUNDS_US: [u64; 16] = [
     30_000_000,
 ];
 
-/// Size of the ring buffer that stores each entry's fsync time until the entry is committed. This exceeds the number of
-/// entries in flight.
+/// Size of the ring buffer that stores each entry's fsync time until the entry is committed. The size normally exceeds
+/// the number of entries in flight. An entry whose slot has been overwritten is left out of the `replicate` histogram.
 const FLUSH_TIME_SLOTS: usize = 4096;
 
 /// All read consistency levels, in the order of the per-level metric arrays.
@@ -44,7 +44,7 @@ pub struct StoreMetrics {
     pub queue: LatencyHistogram,
     /// Time from appending an entry to fsyncing it.
     pub flush: LatencyHistogram,
-    /// Time from the local fsync to the commit. Entries that are committed before the local fsync are not counted.
+    /// Time from the local fsync to the Raft commit. Entries that are committed before the local fsync are not counted.
     pub replicate: LatencyHistogram,
     /// Time from the Raft commit to the SQLite commit, per entry.
     pub apply: LatencyHistogram,
@@ -52,7 +52,8 @@ pub struct StoreMetrics {
     pub reply: LatencyHistogram,
     /// Number of applied entries.
     pub applied_entries: AtomicU64,
-    /// Number of SQLite transactions used to apply those entries.
+    /// Number of batches in which the entries counted by `applied_entries` were applied. A batch normally uses one
+    /// SQLite transaction.
     pub applied_batches: AtomicU64,
     /// Number of reads at each consistency level, indexed like [`READ_LEVELS`]. Includes reads whose level could not be
     /// satisfied.
@@ -137,8 +138,8 @@ impl StoreMetrics {
         }
     }
 
-    /// Records one SQLite transaction that applied `entries` entries. `committed` is the time at which Raft delivered
-    /// them as committed.
+    /// Records that a batch of `entries` entries was applied. `committed` is the time at which Raft delivered the
+    /// entries as committed.
     pub(crate) fn record_apply(&self, entries: usize, committed: Instant) {
         let entries = entries as u64;
         self.apply.observe_many(committed.elapsed(), entries);

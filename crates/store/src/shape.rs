@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use command::entry::CommandAction;
 use command::request::Statement;
 
-/// Maximum total SQL length of a write that is fingerprinted.
+/// Maximum total length of a write's SQL, in bytes. Longer writes have no fingerprint.
 const FINGERPRINT_SQL_BYTES_MAX: usize = 4096;
 
 /// Number of slots in a [`FingerprintSet`].

@@ -6,8 +6,8 @@
 //! Disk performance drifts over minutes, so a scenario runs immediately after its baseline server is measured. The
 //! reported ratio of Quorlite to the baseline is the median of the per-round ratios, not the ratio of the medians.
 //!
-//! A failure of the server under test never aborts the benchmark. The report shows the error for the affected scenario,
-//! and the next scenario runs.
+//! A failure of the server under test never aborts the benchmark. The report shows the error for each affected
+//! scenario, and the benchmark continues with any scenarios that can still run.
 
 mod load;
 mod probe;

@@ -23,7 +23,7 @@ const WARMUP_DURATION: Duration = Duration::from_millis(500);
 struct TransactionStats {
     /// Latency of each committed transaction, from its first BEGIN to the COMMIT response, including retries.
     latencies_ms: Vec<f64>,
-    /// Latencies of the individual requests: BEGIN, the read, both writes and COMMIT.
+    /// Latencies of the individual requests, with one list each for BEGIN, the read, the two writes and COMMIT.
     request_latencies_ms: [Vec<f64>; 5],
     /// Number of attempts that had to be retried because of HTTP status 409 (conflict) or 503 (unavailable).
     conflicts: u64,

@@ -71,8 +71,8 @@ impl FaultSuite {
     }
 
     /// Returns whether the cluster is healthy and its latest membership change is committed. A successful write proves
-    /// the latter. The distinction matters because a voter that only the leader knows about does not count toward a
-    /// quorum yet.
+    /// that the change is committed. Health alone is not enough, because a voter that only the leader knows about does
+    /// not count toward a quorum yet.
     pub fn probe_cluster_stability(&self) -> bool {
         let write = [Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")];
         self.is_healthy() && self.write_with_retry(&write, Instant::now()).is_ok() && self.is_healthy()

@@ -92,7 +92,8 @@ impl ChaosArguments {
         Ok(arguments)
     }
 
-    /// Returns whether this run is a self-test that must find a violation.
+    /// Returns whether this run is a self-test of the checkers (`--ignore-fsync` or `--weaken`), which passes only if
+    /// they find a violation.
     pub fn expects_violation(&self) -> bool {
         self.ignore_fsync.is_some() || self.weakness.is_some()
     }

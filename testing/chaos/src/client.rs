@@ -42,7 +42,8 @@ pub struct WorkloadClient {
     id: u64,
     sequence: u64,
     connections: Vec<HttpConnection>,
-    /// The node that most recently completed a request from this client. Most writes go there first.
+    /// The node that most recently completed a write from this client. The first attempt of most writes is sent to this
+    /// node.
     preferred_node: NodeIndex,
     /// The highest log index that the client has received.
     highest_index: u64,
@@ -50,7 +51,7 @@ pub struct WorkloadClient {
     keyed_writes: Vec<RecordedWrite>,
     /// The last value that the client saw in each register.
     register_values: BTreeMap<u64, i64>,
-    /// Number of list transactions so far.
+    /// Number of list-append transactions that this client has generated.
     transactions: u64,
 }
 
@@ -74,7 +75,7 @@ struct WriteResponse {
 }
 
 impl WorkloadClient {
-    /// Creates a client. `index` is the log index at which the round's initial rows exist.
+    /// Creates a client. `index` is a log index at which the round's initial rows have already been inserted.
     pub fn new(round: Arc<Round>, id: u64, index: u64) -> WorkloadClient {
         let mut rng = SeededRng::new(round.seed, &format!("client {id}"));
         let nodes = round.suite.nodes.len();
@@ -300,9 +301,9 @@ impl WorkloadClient {
         }
     }
 
-    /// Reads the `log` rows of one client, the counters and the sum of all account balances. A linearizable read
-    /// fetches the rows of a random client. Otherwise, the read is a session read (read-your-writes) and fetches this
-    /// client's own rows.
+    /// Reads the `log` rows of one client, the counters and the sum of all account balances. If `is_linearizable` is
+    /// true, the read is linearizable and fetches the rows of a random client. Otherwise, it is a session read
+    /// (read-your-writes) and fetches this client's own rows.
     fn run_read(&mut self, is_linearizable: bool) {
         let client = if is_linearizable {
             self.round.client_id(self.rng.between(1, self.round.plan.clients + 1))
@@ -372,7 +373,8 @@ impl WorkloadClient {
             return None;
         }
         if let Some(error) = envelope.statement_error() {
-            // If the node crashes during a read, the last result contains an error.
+            // A statement error is not a violation, because the last result contains an error if the node crashes
+            // during a read.
             self.log_event(&format!("a read on n{} failed: {error}", node + 1));
             self.round.suite.counts.add("failed reads");
             return None;

@@ -2,11 +2,12 @@
 //! clients.
 //!
 //! ```text
-//!  snapshot of any node ──► copy ◄── later changes, from any node ──► finally compared with the nodes
+//!  snapshot of any node ──► copy ◄── later changes, from any node ──► finally compared with the first node
 //!                            └─ simulated crash: resume from the last saved copy
 //! ```
 //!
-//! Each change must match the rows in the copy, so a missing, duplicated or reordered change is detected immediately.
+//! Each update or delete must match a row in the copy, so many missing, duplicated or reordered changes are detected
+//! immediately. The final comparison detects any remaining difference.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use serde_json::Value;
 use crate::round::Round;
 use crate::topology::NodeIndex;
 
-/// The tables of the copy, and the columns that are compared.
+/// The tables that the consumer copies, each with the columns that are compared with the database.
 const COMPARED_TABLES: [(&str, &[&str]); 6] = [
     (
         "log",
@@ -186,7 +187,7 @@ impl DatabaseCopy {
             return Ok(false);
         }
         let index = number("index").or_else(|| number("schema"));
-        // A message without an index announces the end of the stream.
+        // A message that has no log index at this point announces the end of the stream.
         let Some(index) = index else { return Ok(true) };
         if index <= self.index {
             return Err(format!(

@@ -22,7 +22,7 @@ pub struct NodeCopy {
 
 #[derive(Default)]
 struct State {
-    /// Whether the copied directory exists, whether or not a process is running on it.
+    /// Whether the copied directory exists. This does not imply that a process is running on it.
     exists: bool,
     child: Option<Child>,
 }
@@ -38,7 +38,7 @@ impl NodeCopy {
         }
     }
 
-    /// Returns whether the directory has been copied.
+    /// Returns whether the copy of the data directory currently exists.
     pub fn exists(&self) -> bool {
         self.state.lock().exists
     }
@@ -92,7 +92,7 @@ impl NodeCopy {
 
 impl Drop for NodeCopy {
     fn drop(&mut self) {
-        // Without a PID namespace, nothing else would kill the process.
+        // If the suite runs without a PID namespace, nothing else would kill the process.
         _ = self.remove();
     }
 }

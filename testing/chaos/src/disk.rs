@@ -48,12 +48,12 @@ pub fn build_powerloss_library(dir: &Path) -> Result<PathBuf> {
     Ok(PathBuf::from(path.trim()))
 }
 
-/// How much unsynced data survives a power loss.
+/// Determines how much unsynced data survives a simulated power loss.
 #[derive(Debug, Clone, Copy)]
 pub enum PowerLossMode {
     /// All unsynced data is lost.
     Drop,
-    /// A random part survives, and some writes are torn.
+    /// A random part of the unsynced data survives, and some writes are torn.
     Mix,
 }
 
@@ -129,7 +129,7 @@ impl FaultyDisk {
     }
 
     /// Simulates a power loss and returns the number of bytes lost. No process may be using the disk.
-    pub fn lose_power(&self, power_loss: PowerLossMode, seed: u64) -> Result<u64> {
+    pub fn simulate_power_loss(&self, power_loss: PowerLossMode, seed: u64) -> Result<u64> {
         self.remove_ballast()?;
         let mode = match power_loss {
             PowerLossMode::Drop => "drop",
@@ -172,13 +172,13 @@ impl FaultyDisk {
             free.saturating_sub(free_bytes).max(1),
         );
         match filled {
-            // The node used some of the space first, so the disk is full anyway.
+            // `NOSPC` means that the node used some of the space first, so the disk is full anyway.
             Ok(()) | Err(rustix::io::Errno::NOSPC) => Ok(()),
             Err(error) => Err(error).context("could not fill the disk"),
         }
     }
 
-    /// Deletes the ballast file, which frees the space that [`FaultyDisk::fill`] allocated.
+    /// Deletes the file that [`FaultyDisk::fill`] created to use up the free space (the ballast file).
     pub fn remove_ballast(&self) -> Result<()> {
         match std::fs::remove_file(self.ballast_path()) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),

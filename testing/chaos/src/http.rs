@@ -17,7 +17,7 @@ const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Why a request has no response.
 #[derive(Debug)]
 pub enum SendError {
-    /// The connection failed, so nothing was sent.
+    /// The connection could not be established, so nothing was sent.
     NotSent,
     /// The request may have been sent, but no complete response arrived.
     NoResponse,
@@ -69,7 +69,8 @@ impl HttpConnection {
     pub fn send(&mut self, request: ClientRequest<'_>, timeout: Duration) -> Result<ClientResponse, SendError> {
         let deadline = Instant::now() + timeout;
         let mut stream = match self.stream.take() {
-            // Reusing a connection that the node has closed would needlessly make the outcome unknown.
+            // Do not reuse a connection that the node has closed. The request would fail after being sent, and its
+            // outcome would have to be treated as unknown.
             Some(stream) if is_reusable(stream.get_ref().socket()) => stream,
             Some(_) | None => BufReader::new(self.connect().map_err(|_| SendError::NotSent)?),
         };

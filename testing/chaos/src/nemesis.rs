@@ -74,8 +74,8 @@ impl FaultInjector {
 
     /// Heals all faults.
     pub fn heal_all(&mut self) {
-        // Repairs run in the order in which they were scheduled. If the process on a copied data directory has not
-        // started yet, it is therefore started before it is removed.
+        // Repairs run in the order in which they were added. A pending `StartCopy` therefore runs before the matching
+        // `RemoveCopy`, which kills the process that `StartCopy` started.
         self.run_repairs(|_| true);
         let suite = &self.round.suite;
         suite.proxy.heal();
@@ -207,7 +207,7 @@ impl FaultInjector {
         Ok(())
     }
 
-    /// Cuts the power of all `nodes`, as close to simultaneously as signals allow.
+    /// Simulates a power loss on all `nodes`, as close to simultaneously as signals allow, and schedules their restart.
     fn cut_power(&mut self, nodes: &[NodeIndex]) -> Result<()> {
         for node in nodes {
             self.node(*node).send_kill()?;
@@ -225,7 +225,7 @@ impl FaultInjector {
         let lost: Result<Vec<u64>> = std::thread::scope(|scope| {
             let lose = |(node, (mode, seed)): (NodeIndex, (PowerLossMode, u64))| {
                 let node = &suite.nodes[node];
-                scope.spawn(move || node.lose_power(mode, seed))
+                scope.spawn(move || node.simulate_power_loss(mode, seed))
             };
             let threads: Vec<_> = modes.into_iter().map(lose).collect();
             let panicked = |_| anyhow::anyhow!("a power loss thread panicked");
@@ -343,8 +343,9 @@ impl FaultInjector {
         self.round.suite.nodes.iter().any(|node| node.copy.exists())
     }
 
-    /// Kills a node, copies its data directory and restarts the node. A second process starts on the copy, either
-    /// within 100 ms or within 2 seconds.
+    /// Kills a node, copies its data directory and restarts the node. A second process starts on the copy after a
+    /// random delay, whose upper bound is randomly chosen to be 100 ms or 2 seconds. Does nothing if a copy already
+    /// exists or the cluster is not healthy.
     fn copy_node(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
         if self.has_node_copy() || !self.round.suite.probe_cluster_stability() {
             return Ok(());

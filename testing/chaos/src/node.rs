@@ -18,7 +18,7 @@ use crate::copies::NodeCopy;
 use crate::disk::{FaultyDisk, PowerLossMode};
 use crate::topology::{NodeIndex, Topology};
 
-/// How much of the end of a node's log is read for error messages.
+/// Number of bytes that are read from the end of a node's log file for error messages.
 const LOG_TAIL_BYTES: usize = 2000;
 
 /// The message that a node logs if it receives SIGTERM before it has joined a cluster. The node then exits with status
@@ -36,7 +36,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 enum ExpectedExit {
     /// A write or an fsync will fail. The suite simulates a power loss before it restarts the process.
     DiskError {
-        /// Whether an fsync fails, in which case the process must exit (D5).
+        /// Whether the failing operation is an fsync, in which case the process must exit (invariant D5).
         is_fsync: bool,
     },
     /// The disk is full.
@@ -200,7 +200,8 @@ impl NodeProcess {
             Some(ExpectedExit::DiskError { .. }) if is_error_exit(status) => {
                 state.expected_exit = None;
                 self.disk.clear_faults()?;
-                self.disk.lose_power(PowerLossMode::Mix, self.log_file_size())?;
+                self.disk
+                    .simulate_power_loss(PowerLossMode::Mix, self.log_file_size())?;
                 ProcessEvent::ExitedAsExpected
             }
             Some(ExpectedExit::DiskFull) if is_error_exit(status) => ProcessEvent::ExitedAsExpected,
@@ -264,7 +265,8 @@ impl NodeProcess {
             Some(ExpectedExit::DiskError { .. }) => {
                 state.expected_exit = None;
                 if self.disk.clear_faults()? > 0 {
-                    self.disk.lose_power(PowerLossMode::Mix, self.log_file_size())?;
+                    self.disk
+                        .simulate_power_loss(PowerLossMode::Mix, self.log_file_size())?;
                 }
             }
             Some(ExpectedExit::Terminated) => state.expected_exit = None,
@@ -287,14 +289,15 @@ impl NodeProcess {
     }
 
     /// Simulates a power loss: kills the process and discards unsynced data. Returns the number of bytes lost.
-    pub fn lose_power(&self, mode: PowerLossMode, seed: u64) -> Result<u64> {
+    pub fn simulate_power_loss(&self, mode: PowerLossMode, seed: u64) -> Result<u64> {
         self.kill()?;
         self.disk.clear_faults()?;
         self.state.lock().expected_exit = None;
-        self.disk.lose_power(mode, seed)
+        self.disk.simulate_power_loss(mode, seed)
     }
 
-    /// Pauses the process until [`NodeProcess::resume`]. Returns `false` if it was not running.
+    /// Pauses the process until [`NodeProcess::resume`] is called. Returns `false` if it was not running or was already
+    /// paused.
     pub fn pause(&self) -> bool {
         let mut state = self.state.lock();
         let is_signaled = !state.is_paused && send_signal(&state, Signal::STOP);
@@ -357,7 +360,7 @@ impl NodeProcess {
     ///
     /// # Errors
     ///
-    /// Fails if the disk cannot be restored, or if the process kept running after a failed fsync (D5).
+    /// Fails if the disk cannot be restored, or if the process kept running after a failed fsync (invariant D5).
     pub fn heal(&self, seed: u64) -> Result<()> {
         self.resume();
         self.free_disk()?;
@@ -366,7 +369,7 @@ impl NodeProcess {
         if let Some(ExpectedExit::DiskError { is_fsync }) = self.current_expected_exit() {
             if has_injected_error {
                 let has_exited = !is_fsync || self.wait_for_expected_exit();
-                self.lose_power(PowerLossMode::Drop, seed)?;
+                self.simulate_power_loss(PowerLossMode::Drop, seed)?;
                 anyhow::ensure!(has_exited, "the process kept running after a failed fsync");
             } else {
                 self.state.lock().expected_exit = None;
@@ -428,7 +431,8 @@ impl NodeProcess {
         status.success() || is_wrapper || self.read_log_tail().contains(EARLY_SIGTERM_MESSAGE)
     }
 
-    /// Returns the size of the node's log file. The size serves as a seed that differs for each power loss.
+    /// Returns the size of the node's log file. The size is used as the random seed for a simulated power loss, because
+    /// it normally differs each time.
     fn log_file_size(&self) -> u64 {
         std::fs::metadata(&self.log).map_or(0, |file| file.len())
     }
@@ -452,7 +456,7 @@ impl NodeProcess {
 
 impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // Without a PID namespace, nothing else would kill the process.
+        // If the suite runs without a PID namespace, nothing else would kill the process.
         _ = self.kill();
     }
 }
@@ -466,7 +470,7 @@ fn send_signal(state: &State, signal: Signal) -> bool {
     pid.is_some_and(|pid| kill_process(pid, signal).is_ok())
 }
 
-/// Returns whether the process exited with status 1, as opposed to a signal or a panic.
+/// Returns whether the process exited with status 1, as opposed to being killed by a signal or panicking.
 fn is_error_exit(status: ExitStatus) -> bool {
     status.code() == Some(1)
 }

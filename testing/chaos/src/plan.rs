@@ -8,13 +8,13 @@ use checkers::rng::SeededRng;
 /// A type of fault, or an operator action that is worth combining with faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultKind {
-    /// SIGKILL to a random node.
+    /// Kills a random node with SIGKILL.
     Kill,
-    /// SIGKILL to the leader.
+    /// Kills the leader with SIGKILL.
     KillLeader,
-    /// SIGTERM, followed by a restart.
+    /// Stops a node with SIGTERM and then restarts it.
     Restart,
-    /// SIGSTOP, followed later by SIGCONT.
+    /// Suspends a node with SIGSTOP and later resumes it with SIGCONT.
     Pause,
     /// A machine loses power.
     PowerLoss,
@@ -57,7 +57,7 @@ pub enum FaultKind {
     Transfer,
 }
 
-/// What a fault requires of the machine or the round.
+/// A prerequisite for injecting a fault type, e.g. packet filtering on the test host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Requirement {
     Nothing,
@@ -113,7 +113,7 @@ pub struct Capabilities {
 /// The faults and the client load of one round.
 #[derive(Debug, Clone)]
 pub struct RoundPlan {
-    /// Each fault type with its weight.
+    /// Pairs of a weight and a fault type. A fault type with weight 0 is disabled in this round.
     pub faults: Vec<(u64, FaultKind)>,
     /// Whether packets travel directly between nodes instead of through the proxy.
     pub bypasses_proxy: bool,

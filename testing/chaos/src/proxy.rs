@@ -113,7 +113,7 @@ impl Proxy {
     pub fn start(topology: &Arc<Topology>, nodes: usize, seed: u64) -> Result<Arc<Proxy>> {
         let proxy = Arc::new(Proxy {
             nodes,
-            // The route matrix has an extra row and column for callers that cannot be identified.
+            // The route matrix has an extra row and column for connections whose source node cannot be identified.
             routes: (0..(nodes + 1) * (nodes + 1)).map(|_| RouteFaults::new()).collect(),
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -166,7 +166,8 @@ impl Relay {
         let mut number = 0;
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
-                // The process is out of file descriptors, or the connecting node has already disconnected.
+                // `accept` can fail temporarily, e.g. if the process is out of file descriptors or the connecting node
+                // has already disconnected. Retry after a short delay.
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
             };
@@ -186,7 +187,8 @@ impl Relay {
             tokio::spawn(async move {
                 match connect(backend, source.map(|ip| SocketAddrV4::new(ip, 0))).await {
                     Ok(node) => link.forward(stream, node).await,
-                    // The connection was already accepted, so a reset is the closest equivalent of `ECONNREFUSED`.
+                    // The destination node is unreachable. The proxy has already accepted the incoming connection, so
+                    // resetting it is the closest equivalent of `ECONNREFUSED`.
                     Err(_) => _ = stream.set_zero_linger(),
                 }
             });

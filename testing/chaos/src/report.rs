@@ -14,7 +14,8 @@ use crate::sandbox::Sandbox;
 use crate::suite::FaultSuite;
 use crate::work_dir::WorkDir;
 
-/// A run with at least this many rounds fails if any type of fault or operation never occurred.
+/// A run with at least this many rounds fails if a supported fault type or one of the `REQUIRED_EVENTS` never occurred.
+/// Self-tests, which expect a violation, are exempt.
 const COVERAGE_ROUNDS_MIN: u64 = 20;
 
 /// Maximum number of violations to print. The first few are the most informative.

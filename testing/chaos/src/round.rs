@@ -27,7 +27,7 @@ pub struct Round {
     pub suite: Arc<FaultSuite>,
     /// The round number, starting at 1.
     pub number: u64,
-    /// Determines the faults and the clients' operations, but not their timing.
+    /// The random seed. It determines the choice of faults and client operations, but not their exact timing.
     pub seed: u64,
     /// The fault plan, generated from the seed.
     pub plan: RoundPlan,

@@ -59,7 +59,7 @@ pub fn run_in_sandbox() -> Result<ExitCode> {
         None => Command::new(&program),
     };
     command.args(std::env::args_os().skip(1)).env(SANDBOX_VARIABLE, sandbox);
-    // The inner process exits when this pipe closes.
+    // The inner process exits when the pipe to its standard input closes, so keep the pipe open while waiting.
     let mut child = command
         .stdin(Stdio::piped())
         .spawn()

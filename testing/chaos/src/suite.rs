@@ -84,7 +84,8 @@ impl FaultSuite {
         }))
     }
 
-    /// Starts one thread that monitors the nodes, and another that aborts the suite when the outer process exits.
+    /// Starts one thread that monitors the nodes, and another that aborts the suite when the outer process exits. The
+    /// outer process is the parent that started the suite in its sandbox.
     pub fn start_monitors(self: &Arc<FaultSuite>) -> Result<()> {
         let suite = self.clone();
         std::thread::Builder::new()

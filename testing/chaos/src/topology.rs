@@ -89,7 +89,8 @@ impl Topology {
         Ok(())
     }
 
-    /// Returns whether network namespaces are available, which partitions and bypassing the proxy require.
+    /// Returns whether network namespaces are available. They are required to create partitions and to bypass the
+    /// proxy.
     pub fn has_network(&self) -> bool {
         self.has_network
     }
@@ -146,8 +147,8 @@ impl Topology {
         )
     }
 
-    /// Returns the source address that the proxy uses for connections from `from` to `to`, or `None` if the caller
-    /// cannot be identified.
+    /// Returns the source address that the proxy uses for connections from `from` to `to`. Returns `None` if network
+    /// namespaces are unavailable, or if `from` is the index for connections from an unidentified source.
     pub fn proxy_source_ip(&self, from: NodeIndex, to: NodeIndex) -> Option<Ipv4Addr> {
         (self.has_network && from < self.nodes).then(|| source_ip(from, to))
     }
@@ -212,8 +213,8 @@ impl Topology {
         ]
     }
 
-    /// Routes packets directly between nodes if `is_bypassed` is set, and through the proxy otherwise. Switching breaks
-    /// existing connections.
+    /// Routes packets directly between nodes if `is_bypassed` is true, and through the proxy otherwise. Switching
+    /// breaks existing connections.
     pub fn set_proxy_bypass(&self, is_bypassed: bool) -> Result<()> {
         let lines = |node: NodeIndex| {
             let (public, own) = (self.advertised_ip(node), self.node_ip(node));

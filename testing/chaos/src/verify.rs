@@ -83,7 +83,7 @@ impl Round {
         Ok(())
     }
 
-    /// Reads this round's rows from a node after it has applied `index`.
+    /// Reads this round's rows from `node`, after that node has applied the log entry at `index`.
     fn read_final_state(&self, node: NodeIndex, index: u64) -> Result<FinalState> {
         let first = self.client_id(0);
         let round_query = |sql: &str| make_statement(sql, &[first]);
@@ -114,7 +114,8 @@ impl Round {
         })
     }
 
-    /// Returns each node's content hash, retrying until all hashes are for the same index.
+    /// Returns each node's content hash, retrying until all nodes report a hash for the same applied index. Returns an
+    /// error if that does not happen by `deadline`.
     fn wait_for_comparable_hashes(&self, deadline: Instant) -> Result<Vec<u64>> {
         loop {
             let samples: Option<Vec<(u64, u64)>> = (0..self.suite.nodes.len())

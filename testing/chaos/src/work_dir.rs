@@ -1,4 +1,4 @@
-//! The suite's temporary directory. It is deleted when the suite exits, or by the next run if the suite was killed.
+//! The suite's temporary directory. It is deleted when the suite exits, or by a later run if the suite was killed.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -83,7 +83,8 @@ impl Drop for WorkDir {
     }
 }
 
-/// Deletes the directories of runs that have exited. Their mounts disappeared with their namespaces.
+/// Deletes the work directories that earlier runs left behind in `parent`. Nothing needs to be unmounted, because a
+/// run's mounts disappear with its mount namespace.
 fn remove_stale_dirs(parent: &Path) {
     for entry in std::fs::read_dir(parent).into_iter().flatten().flatten() {
         let is_work_dir = entry.file_name().to_string_lossy().starts_with(WORK_DIR_PREFIX);

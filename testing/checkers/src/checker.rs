@@ -226,7 +226,9 @@ impl<'w> WriteLookup<'w> {
         expected
     }
 
-    /// Checks that a read sees all writes acknowledged before it began, and no write that was sent after it ended.
+    /// Checks that a read sees every write that it is required to see and that was acknowledged before the read began.
+    /// Also checks that it sees no rejected write, no write that was sent after the read ended, and no partial
+    /// transfer.
     fn check_read(&self, read: &RecordedRead) -> Vec<String> {
         let mut violations = self.check_read_rows(read);
         let RecordedRead { node, begin, .. } = read;
@@ -337,8 +339,8 @@ fn check_transactions(history: &RecordedHistory, states: &[FinalState]) -> Vec<S
     lists::check(&transactions, !states.is_empty())
 }
 
-/// Checks that a linearizable read never sees a lower counter value than another linearizable read that completed
-/// before it was sent.
+/// Checks that counters never appear to decrease: if one linearizable read completed before a second was sent, the
+/// second read must not see a lower value.
 fn check_monotonic_reads(reads: &[RecordedRead]) -> Vec<String> {
     let mut violations = Vec::new();
     let mut by_begin: Vec<&RecordedRead> = reads.iter().filter(|read| read.is_linearizable).collect();

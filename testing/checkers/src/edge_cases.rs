@@ -1,7 +1,8 @@
-//! Generates requests that are hard to execute deterministically. They depend on the clock, random numbers, connection
-//! history or batch boundaries, or they roll back more than their own statement.
+//! Generates requests that are hard to execute deterministically. They depend on the clock, random numbers, earlier
+//! statements on the same connection or batch boundaries, or they roll back more than their own statement.
 //!
-//! The history does not track their effects. The only requirement is that they have the same effect on every node (D3).
+//! The recorded history does not track the effects of these requests. The only requirement is that they have the same
+//! effect on every node (invariant D3).
 
 use command::request::Statement;
 
@@ -10,7 +11,7 @@ use crate::rng::SeededRng;
 /// The statements of a request, and whether the request is atomic.
 pub type EdgeCaseRequest = (Vec<Statement>, bool);
 
-/// Schema for the statements below.
+/// Schema for the statements in `SINGLE_STATEMENTS` and `STATEMENT_GROUPS`.
 const EDGE_CASE_SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS odd(id INTEGER PRIMARY KEY, a, b UNIQUE, c AS (a || '-' || b) STORED, at DEFAULT (datetime('now')));
 CREATE TABLE IF NOT EXISTS child(id INTEGER PRIMARY KEY, odd INTEGER REFERENCES odd(id) DEFERRABLE INITIALLY DEFERRED);
@@ -63,7 +64,8 @@ const SINGLE_STATEMENTS: &[&str] = &[
     "this is no statement",
 ];
 
-/// Multi-statement requests in which some statements fail. They are sent both atomically and non-atomically.
+/// Multi-statement requests, many of which contain a statement that fails. They are sent both atomically and
+/// non-atomically.
 const STATEMENT_GROUPS: &[&[&str]] = &[
     &[
         "PRAGMA defer_foreign_keys = 1",
@@ -112,7 +114,7 @@ pub fn random_request(rng: &mut SeededRng) -> EdgeCaseRequest {
     (statements, rng.one_in(2))
 }
 
-/// Returns the statement that creates the schema for these requests.
+/// Returns the statement that creates the schema that [`random_request`] requires.
 pub fn schema_statement() -> Statement {
     Statement::new(EDGE_CASE_SCHEMA)
 }

@@ -29,7 +29,7 @@ pub enum Effect {
     Row,
     /// Adds one to a counter and returns the new value.
     Increment {
-        /// The counter.
+        /// The ID of the counter.
         counter: u64,
     },
     /// Transfers one unit between two accounts.
@@ -89,7 +89,7 @@ pub struct RecordedRead {
     pub begin: LogicalTime,
     /// When the response was received.
     pub end: LogicalTime,
-    /// The sequence numbers in the `log` rows of `client`.
+    /// The `sequence` values that the read returned from the `log` rows of `client`.
     pub rows: Vec<u64>,
     /// The value of each counter, by ID.
     pub counters: BTreeMap<u64, i64>,
@@ -116,7 +116,7 @@ pub struct FinalState {
     pub loaded: Vec<(u64, u64)>,
     /// The number of `log` rows according to the `log_counted` trigger, which counts inserts.
     pub trigger_row_count: i64,
-    /// The content hash.
+    /// The hash of the node's database contents.
     pub hash: u64,
 }
 
@@ -150,7 +150,7 @@ pub struct RecordedHistory {
     pub transactions: Vec<ListTransaction>,
     /// Loads, which are imports of database files or SQL dumps. Each load is recorded before it is sent.
     pub loads: Vec<RecordedLoad>,
-    /// Content hashes.
+    /// The content hashes that nodes reported during the run.
     pub samples: Vec<HashSample>,
     /// Clients that have recorded at least one write.
     pub clients: BTreeSet<u64>,

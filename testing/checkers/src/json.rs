@@ -71,12 +71,13 @@ pub fn parse_result_rows(result: &Value) -> ResultRows {
     rows.map(|row| row.as_array().cloned().unwrap_or_default()).collect()
 }
 
-/// Returns an integer column, or `i64::MIN` if the value is missing or not an integer.
+/// Returns the integer in `column` of `row`, or `i64::MIN` if the value is missing or not an integer.
 pub fn integer_column(row: &[Value], column: usize) -> i64 {
     row.get(column).and_then(Value::as_i64).unwrap_or(i64::MIN)
 }
 
-/// Returns a non-negative integer column, or `u64::MAX` for any other value.
+/// Returns the non-negative integer in `column` of `row`, or `u64::MAX` if the value is missing, negative or not an
+/// integer.
 pub fn unsigned_column(row: &[Value], column: usize) -> u64 {
     u64::try_from(integer_column(row, column)).unwrap_or(u64::MAX)
 }

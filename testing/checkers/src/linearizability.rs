@@ -31,7 +31,7 @@ pub enum RegisterAction {
     Read(i64),
     /// A write of this value.
     Write(i64),
-    /// A compare-and-set: sets `to` if the register holds `from`.
+    /// A compare-and-set, which sets the register to `to` if its current value is `from`.
     CompareAndSet {
         /// The expected value.
         from: i64,
@@ -45,7 +45,7 @@ pub enum RegisterAction {
 /// A register operation with its start and end times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RegisterOperation {
-    /// The register.
+    /// The ID of the register.
     pub register: u64,
     /// The operation.
     pub action: RegisterAction,
@@ -128,9 +128,10 @@ fn find_twins(operations: &[RegisterOperation]) -> Vec<Option<usize>> {
 
 /// A search for an order of the operations on one register.
 struct Search {
-    /// Sorted by start time.
+    /// The operations on the register, sorted by start time.
     operations: Vec<RegisterOperation>,
-    /// See [`find_twins`].
+    /// For each operation, the index of the latest earlier operation that is interchangeable with it. See
+    /// [`find_twins`].
     twins: Vec<Option<usize>>,
     linearized: OperationSet,
     /// Number of completed operations that are not linearized yet.

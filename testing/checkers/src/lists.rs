@@ -23,14 +23,14 @@ use crate::history::{LogicalTime, WriteId};
 pub enum ListStep {
     /// Appends a value to a list.
     Append {
-        /// The list.
+        /// The ID of the list.
         list: u64,
         /// The value, which is unique among all appends.
         value: i64,
     },
     /// Reads a list.
     Read {
-        /// The list.
+        /// The ID of the list.
         list: u64,
         /// The values that were read, or `None` if there was no response.
         seen: Option<Vec<i64>>,
@@ -63,8 +63,8 @@ pub struct ListTransaction {
     pub outcome: ObservedOutcome,
 }
 
-/// Returns a description of each violation. Set `has_final_reads` if the history ends with reads of all lists, which
-/// enables the check for lost appends.
+/// Checks `transactions` and returns a description of each violation. Pass `true` for `has_final_reads` if the history
+/// ends with reads of all lists, which enables the check for lost appends.
 pub fn check(transactions: &[ListTransaction], has_final_reads: bool) -> Vec<String> {
     let appends = match AppendIndex::new(transactions) {
         Ok(appends) => appends,
@@ -141,7 +141,7 @@ fn check_own_appends(transaction: &ListTransaction) -> Option<String> {
 
 /// An index from each appended value to the transaction that appended it.
 struct AppendIndex {
-    /// Maps a list and a value to the transaction's index.
+    /// Maps a list ID and a value to the index of the transaction that appended the value.
     by_value: BTreeMap<(u64, i64), usize>,
 }
 
@@ -266,7 +266,8 @@ impl DependencyGraph {
         orders: &BTreeMap<u64, &[i64]>,
     ) {
         for (reader, list, seen) in committed_reads(transactions) {
-            // The reader's own appends imply nothing about other transactions.
+            // Ignore the values that the reading transaction appended itself, because they imply nothing about other
+            // transactions.
             let before = seen
                 .iter()
                 .take_while(|value| appends.writer_of(list, **value) != Some(reader))

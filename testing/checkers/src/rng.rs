@@ -25,7 +25,7 @@ impl SeededRng {
 
     /// Returns a random number below `bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
-        // The modulo bias is far too small to affect a run.
+        // The modulo operation slightly favors low numbers, but the bias is far too small to affect a test run.
         self.next_u64() % bound.max(1)
     }
 
@@ -49,7 +49,7 @@ impl SeededRng {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 
-    /// Returns a random duration in the range of `low..high` milliseconds.
+    /// Returns a random duration of at least `low` and less than `high` milliseconds.
     pub fn millis(&mut self, low: u64, high: u64) -> Duration {
         Duration::from_millis(self.between(low, high))
     }

@@ -112,7 +112,7 @@ impl IdBase {
         self.0 + 1..self.0 + 1 + count
     }
 
-    /// Picks the effect of a write.
+    /// Picks a random effect for a write.
     pub fn random_effect(self, rng: &mut SeededRng) -> Effect {
         match rng.weighted(&[(4, 0), (4, 1), (3, 2), (1, 3)]) {
             0 => Effect::Row,
@@ -135,7 +135,8 @@ impl IdBase {
         self.0 + rng.between(1, REGISTER_COUNT + 1)
     }
 
-    /// Generates the steps of a client's `number`-th list transaction. `value` must return unique values.
+    /// Generates the steps of a client's `number`-th list transaction. `value` supplies the values to append, and must
+    /// return a different value on every call.
     pub fn random_transaction(self, rng: &mut SeededRng, number: u64, mut value: impl FnMut() -> i64) -> Vec<ListStep> {
         let first = (number / TRANSACTIONS_PER_LIST).min(LIST_COUNT - ACTIVE_LIST_COUNT);
         let count = rng.between(1, TRANSACTION_STEPS_MAX + 1);
@@ -235,9 +236,9 @@ pub fn parse_list(text: &str) -> Option<Vec<i64>> {
     text.split_terminator(',').map(|item| item.parse().ok()).collect()
 }
 
-/// Returns statements whose effects the history does not track. The statements insert a random blob of `bytes` bytes
-/// and, if `is_trimming` is set, delete two random rows. They grow the database, and make a replica diverge if it uses
-/// node-local random numbers.
+/// Returns statements whose effects the history does not track. The statements insert a random blob that is `bytes`
+/// bytes long and, if `is_trimming` is true, delete up to two random rows. They grow the database, and make a replica
+/// diverge if it uses node-local random numbers.
 pub fn bulk_statements(bytes: u64, is_trimming: bool) -> Vec<Statement> {
     let mut statements = vec![make_statement("INSERT INTO bulk(data) VALUES(randomblob(?))", &[bytes])];
     if is_trimming {

@@ -23,7 +23,7 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
     }
 }
 
-/// Checks that statements round-trip through the log encoding.
+/// Checks that statements are unchanged after being encoded in the Raft log's protobuf format and decoded again.
 fn check_log_round_trip(statements: &[Statement]) {
     for statement in statements {
         let read = Statement::decode(statement.encode_to_vec().as_slice());

@@ -12,7 +12,8 @@ const UNITS: [(&str, f64); 8] = [
     ("h", 3600e9),
 ];
 
-/// Within this distance of `i64::MAX`, floating point is too imprecise to decide whether a value overflows.
+/// If a duration is within this many nanoseconds of `i64::MAX`, floating-point arithmetic is too imprecise to decide
+/// whether it overflows, so the comparison is skipped.
 const OVERFLOW_MARGIN_NS: f64 = 1e12;
 
 /// Asserts that `parsed` matches the reference parser's result for `text`. `parsed` is the production parser's result,

@@ -35,7 +35,8 @@ fn mentions_argument(line: &str, word: &str) -> bool {
     line.contains(word) || line.contains(&format!("-{name}"))
 }
 
-/// Checks numbers and durations against reference parsers, and that positional arguments are preserved.
+/// Checks that positional arguments are preserved. If the command line has exactly one flag, in the form `-name=value`,
+/// also checks its value against a reference parser.
 fn check_against_model(parsed: &ParsedArgs, args: &[String]) {
     assert!(args.ends_with(&parsed.positional), "{args:?}: {parsed:?}");
     let flag_args = &args[..args.len() - parsed.positional.len()];

@@ -212,7 +212,7 @@ fn encode_message(message: impl Message) -> Option<Bytes> {
     Some(message.encode_to_vec().into())
 }
 
-/// Returns the handshake that opens `channel`, for use as a seed.
+/// Returns the handshake that opens `channel`, for use as a seed input for the fuzzer.
 pub fn encode_hello(channel: Channel) -> [u8; HELLO_BYTES] {
     Hello::new(channel).encode()
 }

@@ -4,9 +4,10 @@
 //! coverage-guided fuzzer, and a test in this crate replays the saved corpus. Nothing else depends on this crate.
 //!
 //! Every target checks that:
+//!
 //! * No input causes a panic.
-//! * Memory use is linear in the input size (D12): at most [`MEMORY_BYTES_PER_INPUT_BYTE`] per input byte, plus a
-//!   constant.
+//! * Memory use is linear in the input size (invariant D12): at most [`MEMORY_BYTES_PER_INPUT_BYTE`] per input byte,
+//!   plus a constant.
 
 use std::fmt;
 

@@ -202,7 +202,7 @@ fn check_round_trip(row: &[Cell]) {
     let mut results = ResultsWriter::new(style, ElementShape::Query);
     let columns = Columns {
         names: (0..row.len()).map(|at| at.to_string()).collect(),
-        // Without a declared type, BLOBs are rendered as text.
+        // Declare the columns as `blob`, because BLOBs in a column without a declared type are rendered as text.
         types: vec!["blob".to_owned(); row.len()],
         tables: Vec::new(),
     };

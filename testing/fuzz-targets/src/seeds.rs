@@ -152,8 +152,8 @@ pub const FRAMES_DICTIONARY: &[&str] = &[
     "\\x7a\\x00",
 ];
 
-/// Length of the three-frame stream in which the seeds flip bits: three 8-byte headers, and payloads of 5, 0 and 8
-/// bytes.
+/// Length of the three-frame stream from which the corrupt seed inputs are made by flipping bits. The stream has three
+/// 8-byte headers, and payloads of 5, 0 and 8 bytes.
 const CORRUPT_STREAM_BYTES: u8 = 3 * 8 + 5 + 8;
 
 /// Returns the seeds for the `body` target: JSON request bodies.

@@ -49,7 +49,8 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
     }
 }
 
-/// Checks that each user authenticates with the password of their last entry, and gets that entry's permissions.
+/// Checks that each user can authenticate with the password from the last entry for that username, and is granted that
+/// entry's permissions. Passwords are not verified if the file uses slow password hashes.
 fn check_against_model(users: &Users, entries: &[Value], data: &[u8]) {
     let (mut named, mut anonymous) = (HashMap::new(), Permissions::default());
     for entry in entries {

@@ -1,6 +1,7 @@
 //! Replays the saved corpus and the seeds of every fuzz target.
 //!
-//! This is a single test because memory use is measured for the whole process.
+//! All targets run in a single test because memory use is measured for the whole process, so tests that ran in parallel
+//! would distort each other's measurements.
 
 use std::cell::Cell;
 use std::fs;

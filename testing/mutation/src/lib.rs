@@ -21,56 +21,61 @@ use parking_lot::Mutex;
 /// in ARCHITECTURE.md that it violates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
-    /// Fsyncs of log files do nothing but report success (D1).
+    /// Fsyncs of Raft log files report success without doing anything (invariant D1).
     NoLogFlush,
-    /// Fsyncs of SQLite's WAL do nothing but report success, so the log is purged beyond the durable state (D6).
+    /// Fsyncs of SQLite's WAL report success without doing anything, so Raft log entries are purged before their
+    /// changes are durable in SQLite (invariant D6).
     NoSqliteSync,
-    /// Fsyncs of the data staged for a load do nothing but report success (D6).
+    /// Fsyncs of the data staged for a load report success without doing anything (invariant D6).
     NoLoadFlush,
-    /// A write is acknowledged shortly after it is proposed, without waiting for a quorum (D1).
+    /// A write is acknowledged shortly after it is proposed, without waiting for a quorum (invariant D1).
     AckBeforeMajority,
-    /// The Raft log is purged without first fsyncing the SQLite database (D6).
+    /// The Raft log is purged without first fsyncing the SQLite database (invariant D6).
     PurgeBeforeDurable,
-    /// The last applied entry is applied again after a restart (D2).
+    /// The last applied entry is applied again after a restart (invariant D2).
     ApplyTwice,
-    /// A Raft vote is not fsynced until the next log entry is fsynced (D1).
+    /// A Raft vote is not fsynced until the next log entry is fsynced (invariant D1).
     LoseVote,
-    /// A linearizable read does not confirm leadership with a quorum (D8).
+    /// A linearizable read does not confirm leadership with a quorum (invariant D8).
     ReadWithoutIndex,
-    /// A read reuses the previous read's SQLite transaction, and therefore sees a stale snapshot (D8).
+    /// A read reuses the previous read's SQLite transaction, and can therefore see stale data (invariant D8).
     OldTransaction,
-    /// A request that fails partway keeps its earlier changes (D4).
+    /// A request that fails partway keeps its earlier changes (invariant D4).
     NoSavepoint,
-    /// A deferred foreign key violation is detected only when the whole batch commits, which fails the batch (D3).
+    /// A deferred foreign key violation is detected only when the whole batch commits, which fails the batch (invariant
+    /// D3).
     DeferredForeignKey,
-    /// A failed fsync of the log is treated as a success (D5).
+    /// A failed fsync of the Raft log is treated as a success (invariant D5).
     IgnoreFailedFlush,
-    /// Nodes apply entries with their own random numbers instead of the replicated seed (D3).
+    /// Nodes apply entries with their own random numbers instead of the replicated seed (invariant D3).
     LocalRandom,
-    /// Nodes apply entries with their own clock instead of the replicated timestamp (D3).
+    /// Nodes apply entries with their own clock instead of the replicated timestamp (invariant D3).
     LocalClock,
-    /// A node that receives a copy of the database from another node discards the idempotency keys in that copy (D2).
+    /// A node that receives a copy of the database from another node discards the idempotency keys in that copy
+    /// (invariant D2).
     ForgetKey,
-    /// A database is opened even if its WAL has lost durable frames (D7).
+    /// A database is opened even if its WAL has lost durable frames (invariant D7).
     NoWalFloor,
-    /// Consistency checks are disabled, so diverged nodes keep serving (D3, D7).
+    /// Consistency checks are disabled, so diverged nodes keep serving requests (invariants D3 and D7).
     NoComparison,
-    /// A node's identity is derived from its name, so a node that lost its disk rejoins with its old identity (D1).
+    /// A node's identity is derived from its name, so a node that lost its disk rejoins with its old identity
+    /// (invariant D1).
     ReuseNodeId,
     /// A process keeps the node identity that is stored in its data directory even when it starts at a different
-    /// address. A process on a copied directory therefore impersonates the original node (D1).
+    /// address. A process on a copied directory therefore impersonates the original node (invariant D1).
     KeepIdentity,
-    /// When entries are applied, the idempotency keys that nodes attach to forwarded writes are ignored (D9).
+    /// When entries are applied, the idempotency keys that nodes attach to forwarded writes are ignored (invariant D9).
     IgnoreForwardKey,
-    /// A node enforces foreign keys according to its own flag instead of the cluster setting (D3).
+    /// A node enforces foreign keys according to its own command-line flag instead of the cluster setting (invariant
+    /// D3).
     OwnForeignKeys,
-    /// A node loads the extensions that it was started with instead of the cluster's enabled extensions (D3).
+    /// A node loads the extensions that it was started with instead of the cluster's enabled extensions (invariant D3).
     OwnExtensions,
-    /// Idempotency keys expire by wall-clock time, so a forward jump of the clock expires them early (D9).
+    /// Idempotency keys expire by wall-clock time, so a forward jump of the clock expires them early (invariant D9).
     AgeByClock,
-    /// A transaction commits even if its statements return different results when they are replayed (D3).
+    /// A transaction commits even if its statements return different results when they are replayed (invariant D3).
     NoResultComparison,
-    /// Row changes of rolled-back statements remain in the change feed (D4).
+    /// Row changes of rolled-back statements remain in the change feed (invariant D4).
     KeepRolledBackChanges,
 }
 
@@ -140,7 +145,8 @@ static UPGRADED_DIRS: DirSet = DirSet::new();
 /// An encoded protobuf field that this release does not recognize: field number 1000, value 1.
 pub const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
 
-/// Makes the databases below `dir` diverge, by applying entries with node-local random numbers (D3).
+/// Makes the databases under `dir` diverge by applying entries with node-local random numbers, which violates invariant
+/// D3.
 pub fn start_diverging(dir: PathBuf) {
     DIVERGING_DIRS.add(dir);
 }
@@ -155,7 +161,8 @@ pub fn is_diverging(path: &Path) -> bool {
     DIVERGING_DIRS.contains_ancestor_of(path)
 }
 
-/// Makes the nodes below `dir` simulate the next release by adding [`UNKNOWN_FIELD`] to their proposals (D11).
+/// Makes the nodes whose data is stored under `dir` simulate the next release by adding [`UNKNOWN_FIELD`] to their
+/// proposals. This tests invariant D11.
 pub fn start_simulating_upgrade(dir: PathBuf) {
     UPGRADED_DIRS.add(dir);
 }
@@ -173,7 +180,7 @@ pub fn is_upgraded(path: &Path) -> bool {
 /// A global set of directories.
 struct DirSet {
     dirs: Mutex<BTreeSet<PathBuf>>,
-    /// Avoids taking the lock in runs that never add a directory.
+    /// Whether a directory has ever been added. While this is false, lookups do not need to lock `dirs`.
     is_used: AtomicBool,
 }
 

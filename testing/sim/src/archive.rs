@@ -31,8 +31,8 @@ use crate::world::World;
 /// Target size of an archive segment. The size is small enough to produce several segments per second.
 const SEGMENT_BYTES: usize = 8 * 1024;
 
-/// About one poll in this many runs a point-in-time recovery. Recoveries are kept rare because each one replays the
-/// archive from its base backup.
+/// About one in this many polls of the leader is followed by a point-in-time recovery. Recoveries are kept rare because
+/// each one replays the archive from its base backup.
 const RESTORE_ONE_IN: u64 = 12;
 
 /// An in-memory log archive: a base backup and the log entries that follow it.
@@ -150,7 +150,8 @@ async fn archive_new_entries(mut archive: Archive, leader: &RunningNode) -> Opti
                 archive.segments.push(segment);
             }
             Ok(NextSegment::Gap) => return None,
-            // This leader is behind or failing. A later poll continues from the same point.
+            // There are no new entries to archive, or the leader could not read its log. A later poll continues from
+            // the same point.
             Ok(NextSegment::UpToDate) | Err(_) => break,
         }
     }
@@ -209,7 +210,8 @@ impl Archive {
     }
 
     /// Returns a time at which `index` was the last entry: the highest write timestamp between the preceding clock
-    /// regression and `index`. Returns `None` if there is no such write, or if that time also covers the next write.
+    /// regression and `index`. Returns `None` if there is no such write, or if a restore to that time would also
+    /// include the next write.
     fn recovery_time_for_index(&self, index: u64) -> Option<i64> {
         let regressions = self.clock_regressions();
         let first = regressions.iter().map(|step| step.index).rfind(|first| *first <= index);

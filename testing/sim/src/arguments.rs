@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail};
 
 use mutation::Mutation;
 
-/// The usage text, printed for an invalid command line.
+/// The usage text. It is printed if the command line has neither `--seed` nor `--seeds`, or has both.
 pub const USAGE: &str = "usage: quorlite-sim --seed N [--trace] [--log error|warn|info|debug|trace] [--mutate NAME]
                     [--oracle] [--scratch DIR]
        quorlite-sim --seeds A..B [--oracle] [--jobs N] [--mutate NAME] [--first] [--twice]";

@@ -28,7 +28,7 @@ pub enum CorruptionKind {
     MisdirectedWrite,
 }
 
-/// A log segment's file name and its used length.
+/// A log segment's file name and its used length, which is the offset in bytes of the end of its last record.
 type Segment = (String, usize);
 
 /// Corrupts the log on `disk`. Returns false if the log is too short.
@@ -68,7 +68,8 @@ fn corrupt_segments(disk: &MemDisk, segments: &[Segment], kind: CorruptionKind, 
     }
 }
 
-/// Flips a few bits within the first `limit` bytes.
+/// Flips a few bits within the first `limit` bytes of the log, treating the used parts of `segments` as one sequence of
+/// bytes.
 fn flip_bits(disk: &MemDisk, segments: &[Segment], limit: usize, rng: &mut SeededRng) -> bool {
     let start = rng.index(limit);
     for _ in 0..=rng.below(BITS_MAX) {
@@ -84,7 +85,8 @@ fn flip_bits(disk: &MemDisk, segments: &[Segment], limit: usize, rng: &mut Seede
     true
 }
 
-/// Overwrites a block within the first `limit` bytes with another block.
+/// Overwrites a block within the first `limit` bytes of the log with the content of another block. Returns false if the
+/// log is too short.
 fn misdirect_write(disk: &MemDisk, segments: &[Segment], limit: usize, rng: &mut SeededRng) -> bool {
     let mut blocks = Vec::new();
     let mut targets = 0;

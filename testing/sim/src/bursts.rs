@@ -21,7 +21,7 @@ const QUIET_PAUSE_FACTOR: u32 = 16;
 pub struct BurstSchedule(Vec<Range<Duration>>);
 
 impl BurstSchedule {
-    /// Creates a schedule with a single burst of `length`.
+    /// Creates a schedule with a single burst that starts immediately and lasts for `length`.
     pub fn single(length: Duration) -> BurstSchedule {
         BurstSchedule(vec![Duration::ZERO..length])
     }

@@ -3,7 +3,7 @@
 //!
 //! A client never receives a response from a crashed process, so a request that was in flight during a crash has an
 //! unknown outcome. A write that was reported as definitely rejected is sent again. If the write had actually been
-//! applied, its row is inserted twice and the checkers report the duplicate (D9).
+//! applied, its row is inserted twice and the checkers report the duplicate (invariant D9).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ const ATTEMPTS_MAX: u64 = 12;
 const ATOMIC_EXECUTE_MODE: (RequestKind, bool) = (RequestKind::Execute, true);
 
 /// A client of the mixed workload. It uses a separate RNG per feature, so that adding a feature does not change the
-/// other choices of a seed.
+/// other random choices that are made for a given seed.
 pub struct SimClient {
     world: Arc<World>,
     rng: SeededRng,
@@ -82,14 +82,15 @@ enum RetryResult {
         reply: WriteReply,
         is_certain: bool,
     },
-    /// See [`AttemptResult::Untrusted`].
+    /// The write received a reply that may be wrong, because the leader's database may be corrupt. See
+    /// [`AttemptResult::Untrusted`].
     Untrusted(WriteReply),
     Rejected,
     Unknown,
 }
 
 impl SimClient {
-    /// Creates client number `id`.
+    /// Creates the client with the given `id`.
     pub fn new(world: Arc<World>, id: u64) -> SimClient {
         let rng = SeededRng::new(world.plan.seed, &format!("client {id}"));
         let http_rng = SeededRng::new(world.plan.seed, &format!("client {id} over HTTP"));
@@ -244,8 +245,8 @@ impl SimClient {
         }
     }
 
-    /// Retries a write until its outcome is known or the attempts run out. An unknown outcome is retried only with an
-    /// idempotency key.
+    /// Retries a write until it receives a reply or `ATTEMPTS_MAX` attempts have been made. After an attempt with an
+    /// unknown outcome, the write is retried only if it has an idempotency key.
     async fn send_with_retries(
         &mut self,
         statements: Vec<Statement>,
@@ -340,8 +341,9 @@ impl SimClient {
         }
     }
 
-    /// Reads one client's rows from a random node. A linearizable read picks any client. Otherwise, this client reads
-    /// its own rows and sets `min_index`, so that it must see its own writes (a session read).
+    /// Reads one client's rows from a random node. If `is_linearizable` is true, the rows of a random client are read.
+    /// Otherwise, this client reads its own rows and sets `min_index`, so that it must see its own writes (a session
+    /// read).
     async fn run_read(&mut self, is_linearizable: bool) {
         let machine = self.rng.index(self.world.machines.len());
         let client = if is_linearizable {
@@ -507,8 +509,8 @@ fn make_idempotency_key(id: WriteId) -> IdempotencyKey {
 /// Converts a reply to an outcome for the history. `is_certain` is true if no earlier attempt had an unknown outcome.
 fn outcome_from_reply(reply: &WriteReply, effect: Effect, is_certain: bool) -> Outcome {
     if first_error(reply).is_some() {
-        // An error in the reply proves that this attempt had no effect. An earlier attempt with an unknown outcome is
-        // ruled out only if the write can never succeed.
+        // An error in the reply proves that this attempt had no effect. However, an earlier attempt with an unknown
+        // outcome may have taken effect, unless the write is designed to always fail.
         return if is_certain || effect == Effect::Failing {
             Outcome::Rejected
         } else {
@@ -529,8 +531,9 @@ fn outcome_from_reply(reply: &WriteReply, effect: Effect, is_certain: bool) -> O
     }
 }
 
-/// Returns what can be inferred from the reply of a leader whose database may be corrupt. The entry is committed, so a
-/// write that cannot fail has taken effect on the other nodes. The returned value is not trusted.
+/// Returns the outcome that can be inferred from the reply of a leader whose database may be corrupt. The entry is
+/// committed, so a write that cannot fail has taken effect on the other nodes. Any value in the reply is ignored,
+/// because it may be wrong.
 fn untrusted_outcome(reply: &WriteReply, effect: Effect) -> Outcome {
     if first_error(reply).is_some() || effect == Effect::Failing {
         return Outcome::Unknown;

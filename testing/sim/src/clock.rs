@@ -98,7 +98,8 @@ pub fn true_time_us(trace: &Trace) -> i64 {
     RUN_START_TIME_US.saturating_add_unsigned(trace.now_us())
 }
 
-/// Returns the microseconds that a clock gains in `elapsed` microseconds at the given drift.
+/// Returns the number of microseconds that a clock with a drift of `drift_ppm` parts per million gains in `elapsed`
+/// microseconds.
 fn drift_error_us(elapsed: i64, drift_ppm: i64) -> i64 {
     elapsed / 1000 * drift_ppm / 1000
 }

@@ -32,7 +32,7 @@ use crate::release::Release;
 use crate::rng::SeededRng;
 use crate::world::World;
 
-/// The ID of the extra machine that runs the clones.
+/// The ID of the extra machine that runs the clones, i.e. the processes that start on a copy of a data directory.
 pub const CLONE_MACHINE: MachineId = 1000;
 
 /// The address of [`CLONE_MACHINE`]. This must be an IP address, because the node that handles a join resolves the
@@ -132,7 +132,7 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
             join_and_run_while_member(world, &name, &node, &front, rng).await;
             process.crash_now(CrashKind::Kill);
             world.network.disconnect(CLONE_MACHINE, CrashKind::Kill);
-            // The process is dead, so any I/O during shutdown fails.
+            // The process has crashed, so any I/O during shutdown fails and the result can be ignored.
             let _ = timeout(STEP_TIMEOUT, node.shutdown()).await;
         }
         Err(error) => {
@@ -143,7 +143,8 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
     }
     world.trace.record_line(&name, "has exited");
     sqlite::disk::remove_faults(&dir);
-    // A task of the dead process may still write here. Leftovers are removed at the end of the run.
+    // Removal can fail, because a task of the crashed process may still be writing to `dir`. Any remaining files are
+    // removed at the end of the run.
     std::fs::remove_dir_all(&dir).ok();
 }
 

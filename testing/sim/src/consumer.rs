@@ -100,7 +100,7 @@ impl FeedConsumer {
         }
     }
 
-    /// Polls random nodes until the fault phase ends.
+    /// Polls the change feeds of random nodes until the fault phase ends.
     pub async fn run(mut self) -> FeedConsumer {
         // In a mutation run, the consumer runs only if the mutation targets the change feed. Other mutations must be
         // detected by the checkers that are responsible for them.
@@ -138,14 +138,14 @@ impl FeedConsumer {
                 captures_changes: Some(is_on),
                 ..SettingsChange::default()
             };
-            // A failure is retried at the next poll.
+            // If the settings change fails, a later poll tries again.
             let _ = leader.node.change_settings(change, CAPTURE_TOGGLE_TIMEOUT).await;
             self.delete_near_budget(&leader.node).await;
         }
     }
 
-    /// Runs a DELETE that fits its budget only while change capture is off. Replicas diverge unless they all toggle
-    /// capture at the same entry.
+    /// Runs a DELETE that stays within its budget of SQLite VM steps only while change capture is disabled. The
+    /// replicas therefore diverge unless they all enable or disable capture at the same log entry.
     async fn delete_near_budget(&self, leader: &Node) {
         let fill = leader.stamp(FILL_TABLE_SQL.map(Statement::new).to_vec(), RequestKind::Execute, true);
         if leader.write(fill, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {

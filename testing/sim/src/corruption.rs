@@ -28,7 +28,8 @@ pub struct Corruption {
     pub affects_results: bool,
     /// Whether the machine is still applying entries differently from the other machines.
     pub is_diverging: bool,
-    /// The directory name of the affected generation, or `None` if it is not yet known.
+    /// The directory name of the affected database generation, or `None` if it is not yet known. A node starts a new
+    /// generation whenever it replaces its database.
     pub generation: Option<OsString>,
     /// Only hashes taken after this log index can prove that the database is healthy. `u64::MAX` if the index is not
     /// yet known.
@@ -61,8 +62,8 @@ impl Corruption {
     /// Returns whether the database has been repaired, given the status of its node and of a healthy node.
     pub fn is_repaired(&mut self, status: &NodeStatus, healthy: Option<&NodeStatus>) -> bool {
         if self.is_diverging || status.health.quarantine.is_some() {
-            // While the machine is diverging, a replacement database would diverge too. A quarantined node only has an
-            // empty placeholder database.
+            // While the machine is diverging, a replacement database would diverge too. A quarantined node is not
+            // repaired yet either, because it only has an empty placeholder database.
             return false;
         }
         if self.generation.is_none() {

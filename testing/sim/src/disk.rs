@@ -41,7 +41,8 @@ impl ProcessDisk {
     }
 }
 
-/// Runs `operation` unless the process is dead, and fails if the process crashes during it.
+/// Runs `operation` unless the process has already crashed. Returns an error if the process crashed before or during
+/// the operation.
 fn run_io<T>(process: &SimProcess, bytes: u64, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     match process.begin_io(bytes) {
         IoOutcome::Completed => operation(),

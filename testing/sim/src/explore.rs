@@ -19,7 +19,7 @@ use crate::run;
 /// count.
 const SEED_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A range of at least this many seeds must cover every expected fault and operation.
+/// If at least this many seeds pass, every expected fault and operation must have occurred in at least one of them.
 const COVERAGE_SEEDS_MIN: usize = 40;
 
 /// Events that must occur at least once in a range of [`COVERAGE_SEEDS_MIN`] or more seeds of the mixed workload.
@@ -104,7 +104,7 @@ pub struct ExploreOptions {
     pub jobs: usize,
     /// The client workload.
     pub workload: SimWorkload,
-    /// The safeguard to disable.
+    /// The safeguard to disable, if any.
     pub mutation: Option<Mutation>,
     /// Whether to stop at the first failing seed.
     pub stops_on_failure: bool,
@@ -134,7 +134,8 @@ struct SeedResults {
     counts: BTreeMap<String, u64>,
 }
 
-/// Runs all `seeds`, and returns a failure exit code if any seed fails or an expected event never occurs.
+/// Runs all `seeds`, and returns a failure exit code if any seed fails or the coverage check finds that an expected
+/// event never occurred. The coverage check is skipped for small ranges, with `--mutate` and with `--first`.
 pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode> {
     let started = Instant::now();
     let mut waiting = seeds.clone();

@@ -56,7 +56,8 @@ pub struct ProcessFiles {
     /// Number of further fsyncs that succeed before the injected failure, or `None` if no failure is scheduled.
     syncs_left: Mutex<Option<u64>>,
     /// A crash that is scheduled for the next checkpoint: the number of disk operations that still complete, and the
-    /// kind of crash. The countdown starts at the next write of the WAL floor, which marks the start of a checkpoint.
+    /// kind of crash. The countdown starts at the next write to the WAL floor file, which marks the start of a
+    /// checkpoint. That file records how many WAL frames must be present.
     checkpoint_crash: Mutex<Option<(u64, CrashKind)>>,
     /// Incremented whenever a disk-full fault starts or ends, so the value is odd while the disk is full.
     space_epoch: AtomicU64,
@@ -84,7 +85,7 @@ impl MachineFiles {
         self.0.lock().keys().any(|path| is_staged_load(path))
     }
 
-    /// Corrupts a WAL in `dir`, which no process may have open. Returns false if there is no WAL or it is too short.
+    /// Corrupts a WAL in `dir`. No process may have the WAL open. Returns false if there is no WAL or it is too short.
     pub fn corrupt_wal(&self, dir: &Path, kind: CorruptionKind, rng: &mut SeededRng) -> io::Result<bool> {
         self.corrupt_file_with_suffix(dir, kind, rng, b"-wal")
     }
@@ -304,7 +305,8 @@ impl FileFaults for ProcessFiles {
         }
         let mut images = self.files.0.lock();
         if !images.contains_key(relative) {
-            // Read the file before SQLite opens it. Closing our descriptor later would release SQLite's POSIX locks.
+            // Read the file before SQLite opens it. Reading it later would release SQLite's POSIX locks, because
+            // closing any descriptor of a file releases all of the process's locks on that file.
             let Ok(bytes) = fs::read(path) else {
                 return FaultAction::Proceed;
             };

@@ -5,7 +5,7 @@
 //!                                        └──► cluster ══simulated network══► cluster ─► service ─► leader's store
 //! ```
 //!
-//! This differs from a real server in only two ways: there are no sockets, and reads run on the calling thread
+//! This differs from a real server in two main ways: there are no sockets, and reads run on the calling thread
 //! ([`Runner::Inline`]), because reader threads would make the trace nondeterministic.
 
 use std::net::{Ipv4Addr, SocketAddr};

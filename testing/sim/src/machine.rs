@@ -63,7 +63,7 @@ pub struct Machine {
     files: MachineFiles,
     state: Mutex<State>,
     running: watch::Sender<Option<RunningNode>>,
-    /// Number of active pauses.
+    /// Number of pause faults that are currently active. The process is paused while this is nonzero.
     pauses: watch::Sender<u64>,
 }
 
@@ -111,7 +111,7 @@ enum LogCorruption {
     PendingWalTruncation,
     /// The log is corrupt.
     Log,
-    /// The WAL is corrupt, until the database is replaced.
+    /// The WAL is corrupt. This state lasts until the database is replaced.
     Wal,
 }
 
@@ -128,8 +128,8 @@ pub struct RunningNode {
     pub files: Arc<ProcessFiles>,
     /// The disk that stores the Raft log.
     pub disk: MemDisk,
-    /// The process's crash guard. Call `expect_exit` on it before a graceful shutdown, so that the exit does not count
-    /// as a crash.
+    /// The process's crash guard, which lets the node detect that its previous process crashed. Call `expect_exit` on
+    /// it before a graceful shutdown, so that the exit does not count as a crash.
     pub crash_guard: Arc<CrashGuard>,
 }
 
@@ -197,7 +197,7 @@ impl Machine {
 
     /// Waits until the process is not paused.
     pub async fn wait_unpaused(&self) {
-        // The sender lives as long as `self`.
+        // The sender lives as long as `self`, so this cannot fail.
         let _ = self.pauses.subscribe().wait_for(|pauses| *pauses == 0).await.map(drop);
     }
 
@@ -207,7 +207,8 @@ impl Machine {
         self.state.lock().installed.schedule_change();
     }
 
-    /// Sets whether the machine is being removed. A retiring machine must not be added again until it is wiped.
+    /// Sets whether the machine is retiring, i.e. being removed from the cluster. A retiring machine must not be added
+    /// again until it is wiped.
     pub fn set_retiring(&self, is_retiring: bool) {
         self.state.lock().is_retiring = is_retiring;
     }
@@ -287,12 +288,12 @@ impl Machine {
             || state.corruption.is_some()
     }
 
-    /// Returns whether the database may be corrupt or diverged.
+    /// Returns whether the database is *suspect*, i.e. may be corrupt or diverged because of an injected fault.
     pub fn is_suspect(&self) -> bool {
         self.state.lock().corruption.is_some()
     }
 
-    /// Returns whether the database is suspect, or will be corrupted the next time the machine is down.
+    /// Returns whether the database may be corrupt or diverged, or will be corrupted the next time the machine is down.
     pub fn may_become_suspect(&self) -> bool {
         let state = self.state.lock();
         state.pending_page_corruption.is_some() || state.corruption.is_some()
@@ -318,7 +319,8 @@ impl Machine {
             .is_some_and(|corruption| corruption.affects_results)
     }
 
-    /// Records that this machine received its database from `from`, whose database may be suspect.
+    /// Records that this machine received its database from the machine `from`. If that database may be corrupt or
+    /// diverged, this machine's copy is marked in the same way.
     pub fn inherit_corruption(&self, from: &Machine, status: &NodeStatus) {
         let theirs = from.state.lock().corruption.clone();
         let own = &mut self.state.lock().corruption;
@@ -347,9 +349,9 @@ impl Machine {
         }
     }
 
-    /// Checks whether injected page corruption is still on disk. If so, marks the database as suspect again and returns
-    /// true. Corruption can seem repaired while a newer version of the page is in the WAL, and reappear when the WAL is
-    /// reset.
+    /// Checks whether injected page corruption is still on disk. If so, marks the database as possibly corrupt again
+    /// and returns true. Corruption can seem repaired while a newer version of the page is in the WAL, and reappear
+    /// when the WAL is reset.
     pub fn rediscover_corruption(&self) -> bool {
         let state = &mut self.state.lock();
         let dir = self.dir.join(state.starts.to_string());
@@ -643,7 +645,7 @@ impl Machine {
         world.trace.record_line(&self.name, format_args!("is down: {crash:?}"));
         tokio::spawn(async move {
             if let Some(node) = node {
-                // The process is dead, so its I/O fails and a hang does not matter.
+                // The process has crashed, so all of its I/O fails, and it does not matter if the shutdown times out.
                 let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
             }
             sqlite::disk::remove_faults(&dir);

@@ -43,9 +43,9 @@ impl Maintenance {
         self.has_booted.store(true, Ordering::Relaxed);
     }
 
-    /// Checks whether the quarantine `reason` has a legitimate cause other than a suspect database, on any of
-    /// `machines`. Returns the name of the event to count for that cause, or `None` if there is no such cause. The
-    /// legitimate causes are:
+    /// Checks whether the quarantine `reason` has a legitimate cause on any of `machines`, other than injected page
+    /// corruption or divergence. Returns the name of the event to count for that cause, or `None` if there is no such
+    /// cause. The legitimate causes are:
     ///
     /// * The node reached the log entry of a `/boot` import, but does not have the imported file.
     /// * The node lost a part of the WAL that its database needs.
@@ -77,9 +77,10 @@ impl World {
         None
     }
 
-    /// Waits until all clients are idle, and blocks them until the permit is dropped. Returns `None` if that takes
-    /// longer than `quiesce_timeout` or the fault phase has ended. Also returns `None` if any database is suspect,
-    /// because loading a backup of that database would spread its corruption to all nodes.
+    /// Waits until all clients are idle, and blocks them until the permit is dropped. Returns `None` if the wait takes
+    /// longer than `quiesce_timeout` or the fault phase has ended. Also returns `None` if any database may be corrupt
+    /// or diverged, or is about to be corrupted, because loading a backup of that database would spread the problem to
+    /// all nodes.
     pub async fn pause_clients(&self, quiesce_timeout: Duration) -> Option<ExclusivePermit> {
         let permit = timeout(quiesce_timeout, self.maintenance.lock.clone().write_owned()).await;
         let is_any_suspect = self.machines.iter().any(|machine| machine.may_become_suspect());

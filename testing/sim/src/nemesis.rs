@@ -123,8 +123,8 @@ impl Nemesis {
         }
     }
 
-    /// Restarts a machine on the other release. Half the time, an already upgraded machine is chosen instead of
-    /// `machine`, if there is one, to force a downgrade.
+    /// Restarts a machine on the other release, which upgrades or downgrades it. If some machine has already been
+    /// upgraded, it is chosen instead of `machine` half the time, to force a downgrade.
     fn change_release(&mut self, machine: MachineId) {
         let is_next = |machine: &MachineId| {
             let running = self.world.machines[*machine].running();
@@ -190,7 +190,8 @@ impl Nemesis {
         (machine + 1 + self.rng.index(machines - 1)) % machines
     }
 
-    /// Temporarily partitions a machine: from all peers if `is_full`, otherwise from one peer in one direction.
+    /// Temporarily partitions a machine. If `is_full` is true, the machine is isolated from all peers. Otherwise, only
+    /// its traffic to one random peer is blocked.
     fn partition_machine(&mut self, machine: MachineId, is_full: bool) {
         self.record_fault(if is_full { "isolation" } else { "one-way cut" }, machine);
         let mut routes = Vec::new();
@@ -337,7 +338,8 @@ impl Nemesis {
         }
     }
 
-    /// Returns whether the cluster can tolerate losing one node's data: all members are present and none is corrupt.
+    /// Returns whether the cluster can tolerate losing one node's data: all members are present, no node has pending or
+    /// injected corruption, and no process is running on a cloned data directory.
     async fn can_lose_one_node(&self) -> bool {
         let is_any_corrupt = self.world.machines.iter().any(|machine| machine.has_any_corruption());
         // A process on a cloned data directory may temporarily be a member, and could send its database to other nodes.
@@ -437,7 +439,8 @@ impl Nemesis {
         let trailing = Some(self.rng.below(10));
         let made = tokio::time::timeout(OPERATION_TIMEOUT, running.node.take_snapshot(trailing)).await;
         match self.rng.below(6) {
-            // Lose power right after the log was purged, to check that SQLite's data was durable first (D6).
+            // Lose power right after the log was purged, to check that SQLite's data was made durable before the purge
+            // (invariant D6).
             0 => self.crash_process(machine, CrashKind::PowerLoss, "power loss"),
             1 => self.cut_all_power(),
             _ => {}
@@ -512,8 +515,8 @@ impl Nemesis {
         }
     }
 
-    /// Crashes the leader, isolates the new leader as soon as it is elected, and crashes the third node, which voted
-    /// for the new leader. This exposes votes that were not fsynced.
+    /// Crashes the leader, isolates the new leader as soon as it is elected, and crashes all remaining nodes, including
+    /// the nodes that voted for the new leader. This exposes votes that were not fsynced.
     async fn disrupt_election(&mut self) {
         let Some((old, running)) = self.world.leader() else {
             return;

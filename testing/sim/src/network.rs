@@ -40,7 +40,7 @@ pub struct Network(Arc<Inner>);
 struct Inner {
     trace: Trace,
     state: Mutex<NetworkState>,
-    /// Wakes the flows that are waiting for a route to change.
+    /// Notifies the tasks that deliver frames (see `Flow`) whenever a route changes.
     changed: watch::Sender<u64>,
 }
 
@@ -98,8 +98,8 @@ impl Network {
         }))
     }
 
-    /// Registers the address of an extra machine, such as the machine that runs clones. No faults are injected into
-    /// that machine's routes.
+    /// Registers the address of an extra machine, such as the machine that runs processes on cloned data directories.
+    /// No faults are injected into that machine's routes.
     pub fn add_machine(&self, machine: MachineId, address: &str) {
         self.state().addresses.insert(address.to_owned(), machine);
     }
@@ -251,7 +251,7 @@ impl Network {
         }
     }
 
-    /// Picks the delay for a frame of `bytes` bytes.
+    /// Picks a random delay for a frame that is `bytes` bytes long.
     fn pick_delay(&self, from: MachineId, to: MachineId, bytes: usize) -> Duration {
         let mut state = self.state();
         let route = state.routes.get(&(from, to)).cloned().unwrap_or_default();

@@ -37,7 +37,7 @@ pub enum AdminOperation {
     LoadFile,
 }
 
-/// The base weight of each operation, before the seed adjusts it.
+/// The base weight of each operation. Each run adjusts these weights at random, based on its seed.
 pub const WEIGHTS: &[(u64, AdminOperation)] = &[
     (4, AdminOperation::Backup),
     (3, AdminOperation::LoadText),
@@ -83,8 +83,8 @@ impl Administrator {
     }
 }
 
-/// Waits for `response` from `running`, and also waits out any pause of its process. Returns `None` if the process
-/// crashes before the response is received.
+/// Waits for `response` from `running`. If the process is paused, also waits until it resumes. Returns `None` if the
+/// process crashes before the response is received.
 pub async fn await_response<T>(
     world: &World,
     machine: MachineId,

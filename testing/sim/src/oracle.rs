@@ -1,7 +1,7 @@
 //! The SQL oracle: replays the cluster's log on plain SQLite, entry by entry, and compares the results.
 //!
-//! Identical replicas can still all be wrong. For example, if apply kept the first half of a failed atomic request,
-//! every node would agree, but plain SQLite would not.
+//! Identical replicas can still all be wrong. For example, if the code that applies log entries kept the first half of
+//! a failed atomic request, every node would agree, but plain SQLite would not.
 //!
 //! ```text
 //!  clients ─ random requests ─► cluster, under faults ─┬─ replies ──────────────────┐
@@ -12,10 +12,11 @@
 //! ```
 //!
 //! Invariants:
+//!
 //! * The oracle replays the logged entries in order, with their timestamps and seeds. It does not rely on what clients
 //!   sent.
-//! * It shares only SQLite and the clock VFS with production code. It does not use the writer, apply or the content
-//!   hash.
+//! * It shares only SQLite and the clock VFS with production code. It does not use the production code that executes
+//!   writes, applies log entries or computes the content hash.
 
 mod changes;
 pub mod client;

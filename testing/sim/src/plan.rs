@@ -54,7 +54,8 @@ pub enum SimFault {
     Replacement,
     /// All nodes except the leader are removed and come back with empty disks.
     ShrinkToLeader,
-    /// The leader crashes, its successor is isolated, and the node that voted for the successor crashes.
+    /// The leader crashes, its successor is isolated, and the remaining node crashes just after it may have voted for
+    /// the successor.
     DisruptedElection,
     /// A machine's disk is wiped while its node is still a member.
     DiskLoss,
@@ -118,10 +119,10 @@ const FAULT_WEIGHTS: &[(u64, SimFault)] = &[
 /// In the seeds that enable disaster recovery, about one fault in this many is a [`SimFault::Recovery`].
 const RECOVERY_ONE_IN: u64 = 12;
 
-/// The number of voters in most seeds: every machine.
+/// The maximum number of voters, which is the number of machines. Most seeds use this number.
 const VOTERS_MAX: usize = 3;
-/// About one fault in this many is a poisoned entry, in the seeds that enable them. Each poisoned entry crashes every
-/// machine several times.
+/// In the seeds that enable poisoned entries, about one fault in this many is a [`SimFault::Poison`]. Each poisoned
+/// entry crashes every machine several times.
 const POISON_ONE_IN: u64 = 12;
 
 /// The kind of requests that clients send.
@@ -129,7 +130,7 @@ const POISON_ONE_IN: u64 = 12;
 pub enum SimWorkload {
     /// Operations that the history checkers understand: inserts, counters, registers and reads.
     Mixed,
-    /// Random statements, for the oracle.
+    /// Random SQL statements, whose results the oracle compares with plain SQLite.
     Oracle,
 }
 
@@ -170,11 +171,12 @@ pub struct SimPlan {
     pub think_time_max_ms: u64,
     /// Number of log entries between two snapshots.
     pub snapshot_entries: u64,
-    /// The WAL size that triggers a checkpoint.
+    /// The WAL size that triggers a checkpoint, in bytes.
     pub wal_bytes: u64,
-    /// Size of a log segment.
+    /// Size of a Raft log segment, in bytes.
     pub segment_bytes: u64,
-    /// About one process in this many crashes during startup.
+    /// During the fault phase, about one in this many restarted processes is scheduled to crash during or shortly after
+    /// startup.
     pub startup_crash_one_in: u64,
     /// Whether foreign keys are enforced.
     pub foreign_keys: bool,
@@ -197,7 +199,8 @@ pub struct SimPlan {
 impl SimPlan {
     /// Derives the plan for `seed`.
     ///
-    /// If `mutation` needs a specific fault to be detected, that fault makes up half of all faults.
+    /// If `mutation` can only be detected when a specific fault occurs, that fault makes up at least half of all
+    /// faults.
     pub fn new(seed: u64, workload: SimWorkload, mutation: Option<Mutation>) -> SimPlan {
         let mut rng = SeededRng::new(seed, "plan");
         // Features that were added later have their own RNGs, so that existing seeds keep their behavior.
@@ -210,8 +213,9 @@ impl SimPlan {
         } else {
             (VOTERS_MAX, Duration::ZERO)
         };
-        // Do not corrupt databases in oracle runs, which expect exact content, or in mutation runs, where the checkers
-        // must find the mutation.
+        // Do not corrupt databases in oracle runs, which expect exact content. Do not corrupt them in mutation runs
+        // either, where any violation must come from the mutation. The exception is `NoComparison`, which can only be
+        // detected if a database is corrupt or diverged.
         let is_compared = mutation.is_none_or(|mutation| mutation == Mutation::NoComparison);
         let is_allowed = |fault: &(u64, SimFault)| {
             let may_corrupt = workload != SimWorkload::Oracle && is_compared;
@@ -221,8 +225,8 @@ impl SimPlan {
         if faults.iter().all(|(weight, _)| *weight == 0) {
             faults = FAULT_WEIGHTS.iter().copied().filter(is_allowed).collect();
         }
-        // These faults were added later and have their own RNGs, so that they do not change the other choices of a
-        // seed.
+        // The next two faults were added later and have their own RNGs, so that they do not change the other random
+        // choices that are made for a given seed.
         if mutation.is_none() && voters == VOTERS_MAX && SeededRng::new(seed, "recovery").one_in(3) {
             let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
             faults.push((all / RECOVERY_ONE_IN + 1, SimFault::Recovery));
@@ -333,7 +337,7 @@ fn pick_voters(seed: u64) -> usize {
     SeededRng::new(seed, "voters").weighted(&[(6, VOTERS_MAX), (1, 2), (3, 1)])
 }
 
-/// Picks the delay before Raft is notified that apply has finished.
+/// Picks the delay before Raft is notified that a batch of entries has been applied.
 fn pick_apply_time(seed: u64) -> Duration {
     Duration::from_millis(*SeededRng::new(seed, "apply time").pick(&[0, 0, 2, 20]))
 }

@@ -1,11 +1,12 @@
-//! Injects a poisoned entry, which crashes every process that applies it, as a bug in SQLite would (D13).
+//! Injects a poisoned entry, which crashes every process that applies it, as a bug in SQLite would (invariant D13).
 //!
 //! ```text
 //!  poisoned write ─► log ─► each process crashes in apply ─► all nodes block ─┬─ an operator skips the entry
 //!                                                                             └─ the fault is cleared; an operator retries
 //! ```
 //!
-//! Production code needs no hook for this: the simulated disk crashes a process that writes the marker to SQLite's WAL.
+//! Production code needs no hook for this: the simulated disk crashes any process that writes the text `POISON_MARKER`
+//! to SQLite's WAL.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -75,7 +76,7 @@ pub async fn inject_poisoned_entry(world: Arc<World>, mut rng: SeededRng) {
     world.poison.count.fetch_add(1, Ordering::Relaxed);
     let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{POISON_MARKER}')"));
     let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
-    // The node crashes, so there is no reply.
+    // Ignore the result. The node is expected to crash before it can reply.
     let _ = timeout(OPERATION_TIMEOUT, leader.node.write(write, OPERATION_TIMEOUT)).await;
     if let Ok(index) = timeout(ALL_BLOCKED_TIMEOUT, wait_all_blocked(&world)).await {
         world.counts.add("entries blocked on all nodes");

@@ -102,7 +102,7 @@ impl SimProcess {
         let mut crash = self.crash.subscribe();
         match crash.wait_for(Option::is_some).await {
             Ok(current) => current.unwrap_or(CrashKind::Kill),
-            // The sender lives as long as `self`.
+            // This cannot happen, because the sender lives as long as `self`.
             Err(_) => CrashKind::Kill,
         }
     }

@@ -13,8 +13,8 @@ use crate::process::CrashKind;
 use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Crashes all processes. `lost` restarts with an empty disk, and the others restart with a membership of just the
-/// survivors.
+/// Crashes all processes. The machine `lost` restarts with an empty disk. The other machines restart with a new cluster
+/// membership that contains only those machines.
 pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut SeededRng) {
     let survivors: Vec<_> = world.machines.iter().filter(|machine| machine.id != lost).collect();
     let member = |name: &str, address: &str| RecoveryMember {

@@ -1,4 +1,4 @@
-//! Simulates a mixed-version cluster (D11), in which any machine can run a hypothetical next release.
+//! Simulates a mixed-version cluster (invariant D11), in which any machine can run a hypothetical next release.
 //!
 //! The next release makes every change that the compatibility rules in `docs/internals/formats.md` allow. It supports a
 //! newer version of each protocol, and its messages and proposals carry a field that is unknown to this release. Its
@@ -39,7 +39,7 @@ const VERSION_OFFSET: usize = 8;
 /// The release of a process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Release {
-    /// The release that was built.
+    /// The release that this source tree builds.
     #[default]
     Current,
     /// The simulated next release.
@@ -64,7 +64,7 @@ impl InstalledRelease {
     /// Performs a pending upgrade or downgrade before a process starts. `dir` is the process's directory, inside the
     /// `machine` directory.
     ///
-    /// If `may_reject` is set, a downgrade sometimes marks files as written by the next release and returns those
+    /// If `may_reject` is true, a downgrade sometimes marks files as written by the next release and returns those
     /// files. The machine then stays on the next release, and the caller must check that the current release rejects
     /// the files.
     pub fn apply_pending_change(
@@ -117,7 +117,8 @@ pub fn negotiate_version(releases: [Release; 2], channel: Channel) -> io::Result
     Ok(())
 }
 
-/// Rewrites a frame as the next release would send it. `is_request` is true for frames from the dialer to the listener.
+/// Rewrites a frame as the next release would send it. `is_request` is true for frames sent by the node that opened the
+/// stream.
 pub fn as_next_release_frame(channel: Channel, is_request: bool, frame: &[u8]) -> Bytes {
     let version: &[u8] = if matches!(channel, Channel::Service | Channel::Admission) && is_request {
         &NEXT_REQUEST_VERSION
@@ -151,8 +152,8 @@ impl NewerFiles {
     /// exists.
     pub fn new(disk: &MemDisk, dir: &Path, rng: &mut SeededRng) -> io::Result<Option<NewerFiles>> {
         let kind = match rng.pick(&[VersionedFile::Log, VersionedFile::Pointer, VersionedFile::Floor]) {
-            // With this mutation, the node never reads the WAL floor, so the downgrade check would fail for an
-            // unrelated reason.
+            // With the `NoWalFloor` mutation, the node never reads the WAL floor and would not notice its version. The
+            // downgrade check would then fail for an unrelated reason, so change the log's version instead.
             VersionedFile::Floor if mutation::is_active(Mutation::NoWalFloor) => VersionedFile::Log,
             kind => *kind,
         };

@@ -65,7 +65,8 @@ pub fn run(
     let seed = plan.seed;
     entropy::seed(seed);
     sqlite::seed_randomness(i32::try_from(seed % 0x7fff_ffff).unwrap_or(0).max(1));
-    // A new thread derives its hash keys from the seeded entropy.
+    // Run the simulation on a new thread, so that the keys of `HashMap`'s hasher, which are cached per thread, come
+    // from the seeded entropy.
     let simulation = std::thread::Builder::new()
         .name("simulation".to_owned())
         .spawn(move || simulate(plan, output, scratch));
@@ -91,7 +92,8 @@ fn simulate(plan: SimPlan, output: OutputOptions, scratch: Option<PathBuf>) -> R
         .enable_time()
         .start_paused(true)
         .build()?;
-    // A directory that we create is removed on return. A directory from the caller is not.
+    // If this function creates the scratch directory, the directory is removed on return. A directory that the caller
+    // provided is kept.
     let mut temp_dir = None;
     let path = match &scratch {
         Some(scratch) => scratch.as_path(),

@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Maximum size of a message from which the scratch directory is stripped before hashing. Longer messages are assumed
-/// to contain no error text, and thus no file paths.
+/// Maximum size of a message from which the scratch directory's path is removed before hashing. Longer messages are
+/// assumed to contain no error text, and thus no file paths.
 const STRIPPED_MESSAGE_BYTES_MAX: usize = 4096;
 
 /// The trace of a run. Clones share the same state.
@@ -23,7 +23,7 @@ struct Inner {
     start: Instant,
     /// Whether lines are printed as they are recorded.
     prints_lines: bool,
-    /// The scratch directory. Its name differs between runs, so it is stripped from the trace.
+    /// The path of the scratch directory. The path differs between runs, so it is removed from the trace.
     root: String,
     state: Mutex<State>,
 }
@@ -90,8 +90,8 @@ impl Trace {
         state.hasher.update(bytes);
     }
 
-    /// Hashes a message to a node or a client. The scratch directory is stripped from short messages, which may mention
-    /// file paths.
+    /// Returns the hash of a message that was sent to a node or a client. Short messages may mention file paths, so the
+    /// scratch directory's path, which differs between runs, is removed from them first.
     pub fn hash_message(&self, message: &[u8]) -> u64 {
         if message.len() > STRIPPED_MESSAGE_BYTES_MAX {
             return xxhash_rust::xxh3::xxh3_64(message);

@@ -90,7 +90,7 @@ pub struct World {
     pub active_clones: AtomicU64,
     /// The directory for the simulator's own files.
     pub scratch: PathBuf,
-    /// The poisoned entry fault.
+    /// The state of the fault that injects a poisoned entry, i.e. an entry that crashes every process that applies it.
     pub poison: Arc<Poison>,
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
@@ -101,7 +101,7 @@ pub struct World {
     /// The last time at which a database was corrupt or diverged, in virtual microseconds since the start of the run.
     /// Zero if that never happened.
     last_corruption_us: AtomicU64,
-    /// Whether a corrupt database spread to every node before it was detected, so that no correct copy remains.
+    /// Whether a corrupt database spread to every node before it was detected, which leaves no correct copy.
     is_all_corrupt: AtomicBool,
     /// The state of each machine at the last poll.
     observed: Mutex<BTreeMap<MachineId, ObservedState>>,
@@ -293,7 +293,8 @@ impl World {
     /// Bootstraps a cluster from the voters and creates the workload's tables. The operator adds the read replicas
     /// later.
     async fn form_cluster(&self) {
-        // Derive the secret from the seed, because frames that contain it are hashed into the trace.
+        // Derive the cluster secret from the seed. Frames that contain the secret are hashed into the trace, which must
+        // be the same in every run of a seed.
         let secret = SecretRecord {
             bytes: self.plan.seed.to_le_bytes().repeat(4),
         };
@@ -499,7 +500,7 @@ impl World {
                 return;
             };
             running.process.crash_now(crate::process::CrashKind::Kill);
-            // Give the supervisor time to notice the crash.
+            // Give `Machine::supervise` time to detect the crash.
             sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }
@@ -519,7 +520,7 @@ impl World {
             return None;
         }
         if self.plan.workload == SimWorkload::Oracle {
-            match oracle::client::sample_contents(&running) {
+            match oracle::client::read_database_contents(&running) {
                 Ok(Some(sample)) => self.oracle.record_sample(sample),
                 Ok(None) => self.fail(format!("{} has not applied any entry", machine.name)),
                 Err(error) => self.fail(format!("could not sample the content of {}: {error}", machine.name)),
@@ -600,7 +601,8 @@ async fn run_operator(world: Arc<World>) {
             if is_leaving || members.iter().any(|member| member.peer.id == peer.id) {
                 continue;
             }
-            // Copy the secret, as a join response would. A real join would try to resolve the simulated host names.
+            // Copy the cluster secret to the node, as a join response would. A real join is not possible here, because
+            // it would try to resolve the simulated host names.
             let stored = leader.front.secret().map(|secret| running.front.store_secret(&secret));
             if let Some(Err(error)) = stored {
                 world

@@ -12,7 +12,7 @@ const BYTES_MAX: u64 = 4 << 30;
 /// of 500 seeds, the highest count was a fifth of this limit.
 pub const STARTS_MAX: u64 = 400;
 
-/// Counts the bytes that a run has written against its limit.
+/// Tracks the number of bytes that a run has written, and detects when that number exceeds the limit.
 pub struct DiskWriteBudget {
     written: AtomicU64,
     is_exhausted: watch::Sender<bool>,
@@ -45,7 +45,7 @@ impl DiskWriteBudget {
 
     /// Resolves to an error message once the limit is exceeded.
     pub async fn wait_exhausted(&self) -> String {
-        // The sender lives as long as `self`.
+        // The sender lives as long as `self`, so this cannot fail.
         let _ = self
             .is_exhausted
             .subscribe()

@@ -65,7 +65,7 @@ fn resolve_link(page: &str, link: &str) -> String {
 }
 
 /// Returns the anchor of a Markdown heading, or `None` if `line` is not a heading. The text is lowercased, spaces
-/// become hyphens, and punctuation other than hyphens and underscores is dropped.
+/// become hyphens, and punctuation other than hyphens and underscores is removed.
 fn heading_anchor(line: &str) -> Option<String> {
     let text = line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' ')?;
     let kept = text

@@ -26,7 +26,7 @@ const TIDY_TESTS_FILE: &str = "xtask/src/tidy/tests.rs";
 
 const SECTION_SIGN: char = '\u{a7}';
 
-/// Checks the text of Rust files, manifests and pages.
+/// Checks the citations in all Rust, TOML and Markdown files.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let known = defined_invariants(tree);
     let mut findings = Vec::new();

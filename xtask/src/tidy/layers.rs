@@ -1,8 +1,8 @@
 //! Checks that dependencies point one way, both between crates and between the modules of `store`.
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
-//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use the restricted
-//! external crates other than openraft.
+//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use the external crates
+//! in `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::Finding;
 use super::tree::{File, Tree};

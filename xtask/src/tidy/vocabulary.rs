@@ -78,7 +78,8 @@ fn strip_markdown_code(page: &str) -> String {
         if line.trim_start().starts_with("```") {
             is_fenced = !is_fenced;
         } else if !is_fenced {
-            // The placeholder keeps the words on both sides of a code span from forming a phrase.
+            // Replace each code span with the word "code", so that the words before and after the span do not form a
+            // discouraged phrase.
             prose += &line.split('`').step_by(2).collect::<Vec<_>>().join(" code ");
         }
         prose.push('\n');

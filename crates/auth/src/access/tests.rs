@@ -141,7 +141,8 @@ async fn timing_does_not_reveal_usernames() {
         assert_eq!(denied, Err(AccessDenied::Unauthorized));
         times.push(start.elapsed());
     }
-    // Without the decoy hash, the checks for bob and eve would take about a microsecond.
+    // bob has a plaintext password and eve does not exist. Their checks would take about a microsecond if they did not
+    // also verify the password against another user's Argon2id hash (`Users::decoy_hash`).
     assert!(times.iter().all(|time| *time > Duration::from_millis(1)), "{times:?}");
 }
 
@@ -207,7 +208,7 @@ async fn everything_is_allowed_without_users_file() {
         .authorize(ada_credentials("any"), Execute, None)
         .await
         .unwrap();
-    // The credentials are kept because the leader may have a users file.
+    // The credentials are kept because the request may be forwarded to a leader that does have a users file.
     assert_eq!(authorization.credentials(), ada_credentials("any").as_ref());
     assert!(AccessControl::from_file("/nowhere".as_ref(), "").is_err());
 }

@@ -45,11 +45,12 @@ mod tests {
 const SEGMENT_TARGET_BYTES: usize = 8 * 1024 * 1024;
 
 /// A new base backup is due when the total size of the entries archived since the previous base backup exceeds both the
-/// database size and this minimum. A log of this size replays within seconds.
+/// database size and this minimum. The minimum avoids frequent base backups of a small database, and a log of this size
+/// can still be replayed within seconds.
 const BASE_BACKUP_LOG_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
-/// Maximum age of the latest base backup, if anything has been written since. Regular base backups let old log segments
-/// expire.
+/// A new base backup is due when the latest base backup is older than this and the database has been written to since.
+/// Regular base backups allow old log segments to expire.
 const BASE_BACKUP_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Minimum delay between attempts to start a base backup.
@@ -58,7 +59,7 @@ const BASE_BACKUP_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// How long shutdown waits for a base backup in progress if the archived log cannot be restored without it.
 const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
-/// The largest backward jump in write timestamps that can occur even when all clocks are correct. A larger jump is
+/// The largest backward jump in write timestamps that is treated as normal jitter, in microseconds. A larger jump is
 /// recorded as a clock regression.
 const CLOCK_JITTER_MAX_US: i64 = 1_000_000;
 
@@ -80,12 +81,13 @@ pub struct Archiver {
     next_upload_at: Instant,
     /// The error from the last base backup attempt. Cleared on success.
     upload_error: Option<String>,
-    /// When base backups first failed to start, and the applied index at that time. Used to detect abandoned `/db/load`
-    /// imports.
+    /// The time and the applied index of the first of the current series of failed attempts to start a base backup.
+    /// Used to detect abandoned `/db/load` imports.
     blocked_since: Option<(Instant, u64)>,
     /// When to record the next heartbeat and check for other clusters.
     heartbeat_due: Instant,
-    /// A description of other clusters that currently archive to the same location.
+    /// A description of the other clusters that are currently archiving to the same location, or `None` if there are
+    /// none.
     concurrent_clusters: Option<String>,
 }
 
@@ -106,7 +108,8 @@ struct ArchiveState {
     /// Total size of the entries that this leader has archived since `base`. Setting it to `u64::MAX` forces a new base
     /// backup.
     bytes_since_base: u64,
-    /// Whether the cluster has no base backup yet, and the archive can still start at the first log entry.
+    /// True if the cluster has no base backup yet and the archiver should still try to archive the log from its first
+    /// entry (see `Archiver::archive_from_start`).
     needs_initial_backup: bool,
 }
 
@@ -172,8 +175,9 @@ impl Archiver {
         self.stop_base_backup().await;
     }
 
-    /// Aborts the base backup in progress at shutdown. If no earlier base backup precedes the archived log, the upload
-    /// first gets a grace period to finish, because that log cannot be restored without it.
+    /// Aborts the base backup in progress at shutdown. If the archived log cannot be restored without this backup,
+    /// because no earlier base backup precedes the log, first waits up to [`SHUTDOWN_GRACE_PERIOD`] for the upload to
+    /// finish.
     async fn stop_base_backup(&mut self) {
         let Some(BaseBackupUpload { mut task, _stop_tx, .. }) = self.upload.take() else {
             return;
@@ -326,8 +330,8 @@ impl Archiver {
                 NextSegment::UpToDate | NextSegment::Gap => return Ok(None),
             }
         }
-        // Restores order clusters by the times of their base backups. The empty database has time 0, so use the time of
-        // the first write instead.
+        // Restores order clusters by the times of their base backups. The empty database has never been written to, so
+        // its own timestamp is 0. Use the time of the cluster's first write instead.
         let base = BaseBackup {
             cluster: state.cluster,
             index: 0,
@@ -492,7 +496,8 @@ impl Archiver {
 
     fn is_base_backup_due(&self, state: &ArchiveState) -> bool {
         let Some(base) = &state.base else { return false };
-        // Use the absolute difference, because a clock that was ahead can date a base backup in the future.
+        // Use the absolute difference, because the base backup's timestamp can be in the future if a leader's clock was
+        // ahead.
         let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
         let is_old = u128::from(age_us) > BASE_BACKUP_AGE_MAX.as_micros();
         state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.service))
@@ -543,8 +548,8 @@ impl Archiver {
         }
         state.bytes_since_base = 0;
         let (stop_tx, stop) = watch::channel(());
-        // Do not delete expired objects while automatic backups are disabled. Another cluster's objects may be the
-        // backup that this cluster failed to restore.
+        // Do not delete expired objects while automatic backups are disabled. They are disabled after a failed
+        // `-auto-restore`, and another cluster's objects may be the backup that this cluster failed to restore.
         let retention = match self.service.auto_backups_enabled().await.map_err(copy_error)? {
             true => self.retention,
             false => Retention::default(),
@@ -565,7 +570,7 @@ impl Archiver {
         Ok(true)
     }
 
-    /// Collects the result of the base backup upload if the upload has finished. Does not wait otherwise.
+    /// Records the result of the base backup upload if the upload has finished. Otherwise, returns immediately.
     async fn poll_base_backup(&mut self, state: &mut ArchiveState) {
         let Some(upload) = self.upload.take_if(|upload| upload.task.is_finished()) else {
             return;
@@ -594,8 +599,9 @@ const CONCURRENT_DELETES_MAX: usize = 8;
 /// Minimum number of days without a heartbeat or base backup before another cluster is assumed to no longer exist.
 const INACTIVE_CLUSTER_DAYS_MIN: u64 = 7;
 
-/// Deletes the expired objects of `cluster` and of earlier clusters in this location. Ages are based on the bucket's
-/// clock, because the leaders' clocks may have been wrong.
+/// Deletes the expired objects of `cluster` and of earlier clusters in this location. Ages are computed from the
+/// objects' modification times in storage instead of the timestamps in their names, because the leaders' clocks may
+/// have been wrong.
 async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Retention) -> Result<(), Error> {
     if retention == Retention::default() {
         return Ok(());
@@ -654,7 +660,7 @@ async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Rete
     Ok(())
 }
 
-/// Deletes the log segments that end at or before `last`, and returns their number.
+/// Deletes the log segments of `cluster` that end at or before entry `last`, and returns how many were deleted.
 async fn remove_segments(archive: &Archive, cluster: u64, last: u64) -> Result<usize, Error> {
     let mut removed = 0;
     loop {

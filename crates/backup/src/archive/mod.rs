@@ -43,8 +43,8 @@ mod tests {
     mod times;
 }
 
-/// Name prefix of the temporary directories that are created next to a node's databases. The node deletes leftover
-/// directories at its next startup.
+/// Name prefix of the temporary directories that are created next to a node's databases. The node deletes any leftover
+/// directories with this prefix at its next startup.
 pub(crate) const SCRATCH_PREFIX: &str = "scratch-";
 
 /// The objects of a log archive. A listing is enough to determine what can be restored.
@@ -202,8 +202,8 @@ impl Archive {
 
     async fn put_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
         let name = self.span_path(span);
-        // The object's name contains all the information. The name is also stored as the content, because some storage
-        // services reject empty objects.
+        // The object's name already contains all of the span's fields. The name is also stored as the content, because
+        // some storage services reject empty objects.
         let bytes = Bytes::from(span.name());
         let length = bytes.len() as u64;
         self.put(&name, Box::pin(stream::iter([Ok(bytes)])), length)
@@ -350,7 +350,7 @@ impl ClusterSpan {
         })
     }
 
-    /// Returns whether two different clusters archived concurrently, allowing for clock skew.
+    /// Returns whether the two spans belong to different clusters and overlap by more than the tolerated clock skew.
     pub fn overlaps(&self, other: &Self) -> bool {
         let is_before = |one: &Self, other: &Self| one.until_us <= other.since_us.saturating_add(CLOCK_SKEW_MAX_US);
         self.cluster != other.cluster && !is_before(self, other) && !is_before(other, self)
@@ -435,7 +435,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(600);
 /// by no more than this are not considered concurrent.
 const CLOCK_SKEW_MAX_US: i64 = 600_000_000;
 
-/// A cluster counts as running for this long after its last heartbeat.
+/// Another cluster is assumed to be running for this many microseconds after its last heartbeat.
 const HEARTBEAT_TIMEOUT_US: i64 = 3 * 600_000_000;
 
 /// Records that `cluster` is archiving to this location at `now_us`. Returns a description of any other clusters that

@@ -46,7 +46,8 @@ pub struct Recovery {
 /// Selects the cluster to recover when several clusters have archived to the same location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClusterSelector {
-    /// The cluster that was running at the target time. It is an error if there were several.
+    /// The cluster with the most recent base backup before the target. Recovery fails if another cluster was archiving
+    /// concurrently with it.
     Any,
     /// The cluster with this ID.
     Only(u64),
@@ -358,7 +359,7 @@ impl Recovery {
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(Error::bucket(what.clone()))?;
             if tx.send(chunk).await.is_err() {
-                // The replay failed. Its task returns the error below.
+                // The blocking task has stopped reading, normally because it failed. Its result is checked below.
                 break;
             }
         }
@@ -412,7 +413,7 @@ async fn replay_segment(
         .map_err(Error::file("replay the log"))
 }
 
-/// Peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.
+/// Estimated peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.
 const DISK_SPACE_PER_DATABASE_BYTE: u64 = 3;
 
 /// Maximum number of characters of an entry's statements in a listing.

@@ -15,8 +15,8 @@ use crate::Error;
 
 /// The secret key that the tests use.
 const TEST_SECRET_KEY: &str = "AGE-SECRET-KEY-1WHU8HXN40WRA6GG5VK3EF83SA9XN20GURHH4ZJ07D9KMDYHAQ38QT0VXFG";
-/// A base64-encoded file that `rage`, another implementation of `age`, encrypted for two recipients. One of them is
-/// [`TEST_SECRET_KEY`].
+/// A base64-encoded file that `rage`, another implementation of `age`, encrypted for two recipients.
+/// [`TEST_SECRET_KEY`] is the secret key of one recipient.
 const RAGE_ENCRYPTED_FILE_BASE64: &str = "YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSB6UFVNc2tpTnpiaFZKVTZqNDlGRFM0eWQrUVk5MFJ0RWNWcEhoaVA4OEUwClRVZ0FXZn\
     NuN2trd2JCRUJKZ3Fzdm1YdXhtVFJHcTVENjVKWFNGVEV3QUUKLT4gWDI1NTE5IFZWWWFYaTlsVU1WMkJSUVR3YjN1TUU4TzllUkJxSW5xUFpw\
     Y3BLaEhNRjQKeFA1T1dJSUFpeTR4TlQzOHhzMkpBdUdRLzNlRDBCVVZLKzR2WnY0cFU1awotPiBiMUkrLWdyZWFzZSB9Kll0ZlxDSApoNE4rR3\

@@ -134,7 +134,8 @@ async fn dropped_request_is_canceled() {
         peer.next_request().await,
         (4, Some(PeerRequestKind::Cancel(_)))
     ));
-    // The peer may register a stream only when its response starts, so it may have ignored the first cancellation.
+    // Request 3 was already canceled, but a real peer ignores a cancellation that arrives before it has registered the
+    // response stream. The client must therefore cancel again when the stream starts.
     peer.respond(3, make_streaming_head("a", false)).await;
     assert!(matches!(
         peer.next_request().await,

@@ -29,7 +29,7 @@ async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error>
     with_timeout(joining).await
 }
 
-/// Uses `node` to send a join request to `address`.
+/// Sends `request` to `address` with the RPC client of `node`.
 async fn send_join(node: &TestNode, address: &str, request: &JoinRequest) -> Result<JoinSuccess, Error> {
     let store_secret = |secret: &SecretRecord| node.bootstrap.store_secret(&node.node, secret);
     node.client.join(address, request, TEST_TIMEOUT, store_secret).await

@@ -1,4 +1,4 @@
-//! Tests that rows round-trip across chunk boundaries, and that malformed chunks are rejected.
+//! Tests that encoded rows round-trip, and that truncated or malformed chunks are handled without a panic.
 
 use proptest::prelude::*;
 

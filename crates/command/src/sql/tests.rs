@@ -1,4 +1,4 @@
-//! Tests that the tokenizer finds the same tokens as SQLite.
+//! Tests that the tokenizer follows SQLite's rules for whitespace, comments and quotes.
 
 use proptest::prelude::*;
 

@@ -120,7 +120,8 @@ async fn busy_connection_is_not_evicted() {
     for stream in &mut busy {
         let rest = format!("{}]", " ".repeat(98));
         stream.write_all(rest.as_bytes()).await.unwrap();
-        // The body is an empty statement list.
+        // The completed body is an empty statement list, which is invalid. Receiving status 400 shows that the
+        // connection was not evicted.
         assert!(responds_with(stream, "400").await);
     }
 }

@@ -1,8 +1,8 @@
 //! Streams the change feed (`/db/changes`) and live query results (`/db/subscribe`), as Server-Sent Events or JSON
 //! Lines.
 //!
-//! A stream produces data only as fast as its client reads it. A slow client's backlog stays on disk instead of in
-//! memory (D12).
+//! A stream produces data only as fast as its client reads it. The changes that a slow client has not read yet stay on
+//! disk instead of in memory (invariant D12).
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -122,7 +122,7 @@ fn accepts_event_stream(request: &ApiRequest) -> bool {
 }
 
 /// Responds with an event stream that ends immediately, which makes the browser reconnect. An error status would not
-/// work, because `EventSource` gives up after any status other than 200.
+/// work, because `EventSource` does not reconnect after an error status.
 fn make_reconnect_response() -> ApiResponse {
     ApiResponse {
         content_type: SSE_CONTENT_TYPE,
@@ -343,7 +343,8 @@ impl<S: MessageSource> OpenStream<S> {
         bytes
     }
 
-    /// Returns a heartbeat, which carries no message but includes the resume position if there is one.
+    /// Returns a heartbeat, which carries no message but includes the log index from which the client can resume, if
+    /// there is one.
     fn render_heartbeat(&self) -> Vec<u8> {
         match (self.source.position(), self.is_event_stream) {
             (Some(index), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {index}\n\n").into_bytes(),

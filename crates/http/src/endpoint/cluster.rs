@@ -192,7 +192,7 @@ async fn handle_leader(request: &mut ApiRequest) -> ApiResponse {
     ApiResponse::json(json.out)
 }
 
-/// The body of a step-down request.
+/// The body of a `POST /leader` request, which transfers leadership. `id` optionally names the new leader.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StepDownBody {
@@ -274,7 +274,8 @@ fn unknown_node_notice(service: &Service, name: &str) -> Option<String> {
     ))
 }
 
-/// Parses `{"id":"…"}`. Returns `None` if the body is invalid or has other fields.
+/// Parses a body of the form `{"id":"…"}` and returns the node ID. Returns `None` if the body is invalid or has other
+/// fields.
 fn parse_remove_body(body: &[u8]) -> Option<String> {
     let mut fields: HashMap<String, String> = serde_json::from_slice(body).ok()?;
     let name = fields.remove("id")?;
@@ -340,7 +341,8 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     Ok(())
 }
 
-/// Waits until this node has committed the entry at `index`.
+/// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns the line that `/readyz`
+/// reports.
 async fn wait_for_commit(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
     while service.status().is_ok_and(|status| status.committed < index) {
@@ -625,7 +627,7 @@ fn invalid_settings_response(reason: &str) -> ApiResponse {
     ApiResponse::failure(StatusCode::BAD_REQUEST, text)
 }
 
-/// The permissions, with their names in the users file.
+/// The permissions that `/quorlite/me` reports, with their names in the users file.
 const PERMISSION_NAMES: [(&str, Permission); 10] = [
     ("execute", Permission::Execute),
     ("query", Permission::Query),

@@ -38,7 +38,8 @@ pub const ROUTES: &[ApiRoute] = &[
     plain_route("/openapi.yaml", Exactly, GET, Permission::Status, |request| Box::pin(handle_openapi(request))),
 ];
 
-/// Keys of the `db` map in `/debug/vars` that are always zero. SQLite's own counters are in `/metrics`.
+/// Keys of the `db` map in `/debug/vars` that exist only for compatibility with rqlite and are always zero. SQLite's
+/// own counters are reported by `/metrics`.
 #[rustfmt::skip]
 const DB_COUNTER_KEYS: [&str; 27] = [
     "open_duration_ms", "checkpoint_errors", "checkpointed_moves", "checkpoint_duration_ms",
@@ -50,8 +51,8 @@ const DB_COUNTER_KEYS: [&str; 27] = [
     "query_errors",
 ];
 
-/// Keys of the `store` map that default to zero. Once the store is open, [`collect_vars`] fills in the counters that
-/// have an equivalent in Quorlite.
+/// Keys of the `store` map in `/debug/vars` that default to zero. Once the store is open, [`collect_vars`] fills in the
+/// counters that have an equivalent in Quorlite.
 #[rustfmt::skip]
 const STORE_COUNTER_KEYS: [&str; 38] = [
     "num_snapshots_failed", "num_user_snapshots_failed", "num_wal_snapshots", "num_wal_snapshots_failed",
@@ -102,7 +103,7 @@ async fn handle_vars(request: &mut ApiRequest) -> ApiResponse {
     ApiResponse::json(text.into_bytes())
 }
 
-/// Explains that Go's `/debug/pprof` is not available.
+/// Responds with status 404 and a message that Go's `/debug/pprof` profiles are not available.
 async fn handle_pprof(_: &mut ApiRequest) -> ApiResponse {
     ApiResponse::failure(
         StatusCode::NOT_FOUND,
@@ -111,7 +112,7 @@ async fn handle_pprof(_: &mut ApiRequest) -> ApiResponse {
     )
 }
 
-/// Builds the expvar maps, keyed by name.
+/// Builds the top-level variables of `/debug/vars`, keyed by name.
 fn collect_vars(state: &ApiState) -> Map<String, Value> {
     let service = &state.service;
     let counters = service.counters();
@@ -212,7 +213,8 @@ fn to_expvar_map(counters: impl IntoIterator<Item = (&'static str, u64)>) -> Map
         .collect()
 }
 
-/// Returns the fields of Go's `memstats` that have an equivalent in Quorlite, in bytes.
+/// Approximates Go's `memstats` variable from this process's resident and virtual memory sizes, in bytes. `NumGC` is
+/// always 0.
 fn collect_memstats() -> Value {
     let memory = metrics::read_memory_usage();
     json!({
@@ -230,7 +232,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(3);
 /// Number of samples to retain, which covers 15 minutes. At about 300 bytes each, they use less than 100 kB.
 const SAMPLES_MAX: usize = 300;
 
-/// A node's metrics at one point in time. The field names match `/metrics`, without the `quorlite_` prefix.
+/// A node's metrics at one point in time. The fields are named after the corresponding metrics in `/metrics`, without
+/// the `quorlite_` prefix.
 #[derive(Clone, Debug, Serialize)]
 struct MetricsSample {
     raft_is_leader: bool,
@@ -265,7 +268,7 @@ impl MetricsHistory {
         samples.push_back(sample);
     }
 
-    /// Records samples periodically until the future is dropped.
+    /// Records a sample every [`SAMPLE_INTERVAL`] until the returned future is dropped.
     pub async fn sample_periodically(state: Arc<ApiState>) -> Infallible {
         let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);

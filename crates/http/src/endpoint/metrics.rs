@@ -501,8 +501,9 @@ impl MetricsPage {
         self.write_sample(name, &[], value);
     }
 
-    /// Writes a histogram of the current family, converting microseconds to seconds. `counts` has one more element than
-    /// `bounds_us`, for the `+Inf` bucket.
+    /// Writes one histogram of the current metric family, converting microseconds to seconds. `bounds_us` contains the
+    /// upper bound of each bucket. `counts` contains the non-cumulative count of each bucket, plus a final element for
+    /// the `+Inf` bucket.
     fn write_histogram(&mut self, name: &str, labels: &[(&str, &str)], bounds_us: &[u64], counts: &[u64], sum_us: u64) {
         let mut total = 0;
         for (position, count) in counts.iter().enumerate() {

@@ -1,8 +1,9 @@
 //! The SQL endpoints: `/db/execute` for writes, `/db/query` for reads, `/db/request` for a mix of both, and `/db/sql`
 //! for syntax checks.
 //!
-//! A handler parses the body into statements, passes them to `service`, and encodes the results as JSON. A request with
-//! a transaction token runs in that interactive transaction instead.
+//! A handler parses the body into statements, passes them to the `service` crate, and encodes the results as JSON. If
+//! the request carries a transaction token, its statements run in the interactive transaction that the token
+//! identifies.
 
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
@@ -184,7 +185,8 @@ fn looks_like_write(statement: &Statement) -> bool {
     sql::begins_with(&statement.sql, &WRITE_KEYWORDS)
 }
 
-/// Parses the queries of a read request, from the `q` parameter or the body.
+/// Parses the queries of a read request. They come from the `q` parameter of a GET request, and from the body
+/// otherwise.
 ///
 /// # Errors
 ///
@@ -298,10 +300,11 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     response::sql_error(request, error)
 }
 
-/// Returns per-statement warnings if the request does nothing but set pragmas from [`REQUEST_SCOPED_PRAGMAS`], because
-/// these pragmas have no effect after the request ends. ORMs send such requests when they connect.
+/// If the request does nothing but set pragmas from [`REQUEST_SCOPED_PRAGMAS`], returns an optional warning for each
+/// statement that the setting is lost when the request ends. ORMs send such requests when they connect. A statement
+/// that sets a pragma to its default value gets no warning.
 fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
-    // Fast path for most requests.
+    // Most requests contain a statement that is not a PRAGMA, and need no further parsing.
     if !statements
         .iter()
         .all(|statement| sql::begins_with(&statement.sql, &["pragma"]))
@@ -379,7 +382,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
     let statements = match source {
         RawStatements::Json(bytes) => reader::parse_statements(bytes).map_err(|error| invalid_body_response(&error))?,
         RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
-        // No SQL statement starts with a bracket, so this must be JSON.
+        // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
         RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
             return Err(Box::new(statement_failed_response(request, JSON_AS_TEXT_MESSAGE)));
         }
@@ -457,7 +460,7 @@ fn parse_read_consistency(request: &ApiRequest) -> ReadConsistency {
 }
 
 fn to_nonzero_micros(duration: Duration) -> u64 {
-    // Round up to 1, because 0 means that the value is absent.
+    // Return at least 1 microsecond, because the request fields that store these durations use 0 for "not set".
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }
 
@@ -490,8 +493,8 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
         Ok(statements) => statements,
         Err(response) => return *response,
     };
-    // Compute the size in the same way as the size limit for log entries does. Otherwise a write could be acknowledged
-    // here, and later be rejected as too large when its batch is proposed.
+    // Include the per-statement overhead, as the size check for log entries does. Otherwise a write could be
+    // acknowledged here, and later be rejected as too large when its batch is proposed.
     let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
     if bytes > BODY_BYTES_MAX {
         return too_long();
@@ -568,11 +571,12 @@ fn queued_write_response(request: &ApiRequest, sequence: u64, failed: Option<(St
     response::without_results(request.params.style(), &tail)
 }
 
-/// The error message for SQL text that contains no statement. The text is rqlite's.
+/// The error message for SQL text that contains no statement. rqlite returns the same message.
 const NO_STATEMENT_MESSAGE: &str = "EOF";
 
 /// Reports whether each statement is valid SQL (`/db/sql`). The statements are prepared against the current database
-/// but never executed. They are returned unchanged, because Quorlite does not rewrite SQL.
+/// but never executed. The `rewritten` field of a valid statement repeats the original text, because Quorlite does not
+/// rewrite SQL.
 async fn handle_syntax_check(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.sql_analyze);
     let statements = match read_statements_to_check(request).await {

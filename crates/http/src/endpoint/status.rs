@@ -210,7 +210,8 @@ fn tls_section(options: Option<&net::tls::TlsOptions>) -> Value {
     })
 }
 
-/// Describes the connection to one peer, keyed by its address. All requests to the peer share one connection.
+/// Returns a peer's address and the statistics of the connection to that peer. The connection count is always 1,
+/// because all requests to a peer share one connection.
 fn describe_peer_connection((address, requests): (String, usize)) -> (String, Value) {
     let stats = json!({
         "idle": usize::from(requests == 0),
@@ -377,7 +378,8 @@ fn describe_pool((open, open_max): (usize, usize)) -> Value {
     })
 }
 
-/// Adds `wal_autocheckpoint`, which is always 0 because Quorlite schedules WAL checkpoints itself.
+/// Returns a copy of `pragmas` with `wal_autocheckpoint` added. Its value is always 0, because Quorlite schedules WAL
+/// checkpoints itself.
 fn with_wal_autocheckpoint(pragmas: &Map<String, Value>) -> Value {
     let mut pragmas = pragmas.clone();
     pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
@@ -390,8 +392,8 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// Queries the pragmas, and returns the first column of each result by pragma name. The map is empty if the database
-/// cannot be read.
+/// Queries [`CONNECTION_PRAGMAS`], [`SIZE_PRAGMAS`] and `compile_options`, and returns the first column of each result,
+/// keyed by pragma name. The map is empty if the database cannot be read.
 fn query_pragmas(service: &Service) -> HashMap<&'static str, Vec<String>> {
     let names: Vec<&'static str> = CONNECTION_PRAGMAS
         .iter()
@@ -550,8 +552,8 @@ fn db_conf_section(status: &NodeStatus) -> Value {
     section
 }
 
-/// Describes the uploaded database file that this node is validating before it loads the file, or returns `null` if no
-/// validation is in progress.
+/// Describes the validation of an uploaded database file, which this node checks before loading it. Returns `null` if
+/// no validation is in progress.
 fn load_check_section(status: &NodeStatus) -> Value {
     let Some(check) = status.load_check else {
         return Value::Null;
@@ -667,7 +669,8 @@ fn clock_skew_section(status: &NodeStatus) -> Value {
     Value::Object(status.clock_skews_us.iter().map(seconds).collect())
 }
 
-/// Describes the retained idempotency keys, which include every key used after `known_since_index`.
+/// Describes the idempotency keys that this node still stores. Every key that was used after the log index
+/// `known_since_index` is among them.
 fn idempotency_keys_section(known: &KnownKeys) -> Value {
     let since = u64::try_from(known.since_us).ok().filter(|us| *us > 0);
     let since = since.map(|us| writer::format_time(SystemTime::UNIX_EPOCH + Duration::from_micros(us)));

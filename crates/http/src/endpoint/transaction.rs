@@ -202,7 +202,8 @@ fn parse_transaction_end(text: &str) -> Option<TransactionEnd> {
     words.next().is_none().then_some(ending)
 }
 
-/// Adds an empty result for the statement that ended the transaction.
+/// Replaces the results in `served` with one empty result, which represents the COMMIT or ROLLBACK statement that ended
+/// the transaction.
 fn with_empty_result(mut served: Served<TransactionReply>) -> Served<TransactionReply> {
     let nothing = OutcomeKind::Changes(WriteCounters::default());
     served.response.results = vec![StatementResult::new(nothing)];

@@ -54,10 +54,10 @@ enum BackupParamError {
     /// `vacuum` was combined with `fmt=sql` or `fmt=delete`. Clients depend on the exact message.
     #[error("invalid backup format")]
     VacuumWithFormat,
-    /// The format is unknown.
+    /// The `fmt` parameter names an unknown format.
     #[error("unknown fmt \"{0}\"; valid formats are binary, delete and sql")]
     Format(String),
-    /// `tables` was used with a binary format.
+    /// The `tables` parameter was used without `fmt=sql`.
     #[error("the tables parameter requires fmt=sql")]
     Tables,
 }
@@ -174,7 +174,7 @@ fn parse_tables(params: &Params) -> Vec<String> {
     names.filter(|name| !name.is_empty()).collect()
 }
 
-/// Minimum file size for `/boot`.
+/// Minimum size in bytes of a database file that is uploaded to `/boot`.
 const BOOT_BYTES_MIN: usize = 32;
 
 /// The magic bytes of a gzip file (RFC 1952).
@@ -195,7 +195,7 @@ const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShe
 /// The prefix that a follower adds to the leader's error message when a forwarded load of a SQLite file fails.
 const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
-/// Loads a database on every node.
+/// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.loads);
     if !matches!(transaction::parse_optional_token(request), Ok(None)) {
@@ -206,8 +206,8 @@ async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
     let response = load_from_body(request, &mut chunks)
         .await
         .unwrap_or_else(|response| *response);
-    // Drain the rest of the body, so that a client that is still sending receives the response. Skip this if the upload
-    // was redirected or does not fit on disk, because receiving all of it would waste time.
+    // Read and discard the rest of the body, so that a client that is still sending receives the response. Skip this if
+    // the request was redirected or the upload does not fit on disk, because receiving the whole body would waste time.
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {
         chunks.drain().await;
     }
@@ -271,7 +271,8 @@ fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
     checked.map_err(|error| Box::new(ApiResponse::failure(StatusCode::INSUFFICIENT_STORAGE, error)))
 }
 
-/// Rejects a load that would overwrite the files of `quorlite run` applications, unless `force` is set.
+/// Rejects a load or boot that would overwrite the files that `quorlite run` applications store in the cluster, unless
+/// the request has the `force` parameter.
 async fn check_no_application_files(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
     if request.params.has_flag("force") {
         return Ok(());
@@ -290,8 +291,8 @@ fn bad_request(text: &str) -> Box<ApiResponse> {
     Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text))
 }
 
-/// Replicates `first` and the remaining chunks through the Raft log. For a SQL dump, also checks that the text is valid
-/// UTF-8. Returns the client's idempotency key, if any, with a hash of the whole body.
+/// Replicates the chunk `first` and the remaining `chunks` through the Raft log. For a SQL dump, also checks that the
+/// text is valid UTF-8. If the client sent an idempotency key, returns that key together with a hash of the whole body.
 async fn append_chunks(
     request: &ApiRequest,
     load: &mut LoadUpload,

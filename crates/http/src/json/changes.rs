@@ -30,7 +30,7 @@ const CHANGE_OVERHEAD_BYTES_MAX: usize = 256;
 /// Maximum JSON size of a number.
 const NUMBER_BYTES_MAX: usize = 32;
 
-/// Selects the tables that a client sees.
+/// A predicate that takes a table name and returns whether the client receives changes to that table.
 pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// The subset of changes that a client sees.
@@ -39,7 +39,7 @@ pub struct ChangeView {
     pub tables: TableFilter,
     /// Whether the change feed includes schema changes.
     pub includes_schema: bool,
-    /// Whether column values are omitted.
+    /// If true, events identify rows only by rowid and omit the column values.
     pub row_ids_only: bool,
 }
 
@@ -74,7 +74,8 @@ impl PartCounter {
         self.count > 0 && !group.has_more
     }
 
-    /// Writes the next part number, unless this is the entry's only message.
+    /// Writes the `part` field with the next part number, and also `"last":true` if `is_last` is true. Writes nothing
+    /// if this is the log entry's only message.
     fn write_next(&mut self, json: &mut JsonWriter, is_last: bool) {
         if is_last && self.count == 0 {
             return;
@@ -239,7 +240,7 @@ pub fn write_cell(json: &mut JsonWriter, cell: CellRef<'_>) {
     }
 }
 
-/// Writes a gap message, which reports that the changes of some entries are no longer retained.
+/// Writes a gap message, which reports that the changes of log entries `from` through `to` are no longer retained.
 pub fn write_gap(json: &mut JsonWriter, from: u64, to: u64) {
     json.begin_object();
     json.key("gap");
@@ -261,7 +262,7 @@ impl FeedEncoder {
         }
     }
 
-    /// Returns the message that reports a gap.
+    /// Returns a message that reports that the changes of log entries `from` through `to` are no longer retained.
     pub fn encode_gap(&mut self, from: u64, to: u64) -> FeedMessage {
         self.parts = PartCounter::default();
         let mut json = JsonWriter::new(Pretty::No);

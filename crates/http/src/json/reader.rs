@@ -20,7 +20,8 @@ use command::request::{Parameter, RowCondition, Statement, Value};
 #[cfg(test)]
 mod tests;
 
-/// The hint for a body that is not a statement list. Its example shows a plain and a parameterized statement.
+/// The hint that is appended to the error message for a body that is not a statement list. The example in the hint
+/// shows a plain and a parameterized statement.
 const STATEMENT_LIST_HINT: &str = "expected a JSON array of statements, with each parameterized statement in a nested array: [\"SELECT 1\", \
      [\"INSERT INTO t VALUES(?, ?)\", 7, \"x\"]]";
 
@@ -101,8 +102,8 @@ pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
     }
 }
 
-/// Estimates the number of array items and object members by counting the commas and opening brackets outside of
-/// strings.
+/// Estimates the number of array items and object members by counting the commas, opening brackets and opening braces
+/// outside of strings.
 pub fn count_items(json: &[u8]) -> usize {
     let (mut count, mut is_in_string, mut bytes) = (0, false, json.iter());
     while let Some(byte) = bytes.next() {
@@ -150,7 +151,8 @@ fn parse_parameter(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -
     Ok(())
 }
 
-/// Parses a statement in object form, which may have a row count condition.
+/// Parses a statement in object form, e.g. `{"sql": "DELETE FROM t", "rows": 1}`. The optional `rows` or `min_rows`
+/// member specifies how many rows the statement must change.
 fn parse_object_statement(scanner: &mut Scanner<'_>) -> Result<Statement, ParseError> {
     let mut statement = Statement::default();
     let mut has_sql = false;
@@ -251,7 +253,8 @@ fn number_to_value(literal: &str) -> Result<Value, ParseError> {
     }
 }
 
-/// Converts a string: `x'HEX'` is a BLOB, anything else is text.
+/// Converts a JSON string to a SQLite value. A string of the form `x'HEX'` becomes a BLOB, and any other string becomes
+/// text.
 fn string_to_value(text: Cow<'_, str>) -> Value {
     match parse_blob_literal(&text) {
         Some(bytes) => Value::Blob(bytes.into()),
@@ -311,17 +314,17 @@ const NESTING_DEPTH_MAX: usize = 10_000;
 /// The kind of a JSON value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum JsonKind {
-    /// `[`
+    /// An array, which starts with `[`.
     Array,
-    /// `{`
+    /// An object, which starts with `{`.
     Object,
-    /// `"`
+    /// A string, which starts with `"`.
     String,
-    /// `-` or a digit.
+    /// A number, which starts with `-` or a digit.
     Number,
-    /// `true`, `false`
+    /// The literal `true` or `false`.
     Bool,
-    /// `null`
+    /// The literal `null`.
     Null,
 }
 
@@ -359,7 +362,8 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Adds the overhead of the next statement or parameter, and checks the limit.
+    /// Adds the memory overhead of the next statement or parameter to the total. Fails if the total exceeds
+    /// [`OVERHEAD_BYTES_MAX`].
     fn add_overhead(&mut self, overhead_bytes: usize) -> Result<(), ParseError> {
         self.overhead_bytes += overhead_bytes;
         match self.overhead_bytes <= OVERHEAD_BYTES_MAX {
@@ -398,7 +402,8 @@ impl<'a> Scanner<'a> {
         self.at += 1;
     }
 
-    /// Advances past the comma to the next item. Returns false after consuming the closing bracket `close`.
+    /// Advances to the next item of an array or object, consuming the preceding comma unless `is_first` is true. If
+    /// there are no more items, consumes the closing bracket `close` and returns false.
     fn next_item(&mut self, close: u8, is_first: bool) -> Result<bool, ParseError> {
         let byte = self.peek_non_whitespace()?;
         if byte == close {
@@ -412,7 +417,7 @@ impl<'a> Scanner<'a> {
             return Err(ParseError::Json);
         }
         self.at += 1;
-        // An item must follow a comma.
+        // JSON does not allow a trailing comma.
         if self.peek_non_whitespace()? == close {
             Err(ParseError::Json)
         } else {

@@ -1,7 +1,7 @@
 //! Incrementally encodes statement results as JSON.
 //!
-//! [`JsonRowEncoder`] is the [`ResultEncoder`] for reads. It wraps the [`ResultsWriter`] that also encodes write
-//! replies, so a result looks the same in both cases.
+//! [`JsonRowEncoder`] is the [`ResultEncoder`] for reads. It wraps a [`ResultsWriter`], which also encodes the results
+//! of writes, so a result has the same format for reads and writes.
 //!
 //! ```text
 //!  {"results":[ element, element … ],"error":…,"time":…,"sequence_number":…,"raft_index":…,"code":…}
@@ -11,11 +11,12 @@
 //! names and types are written when the first row arrives, and [`RowSink::end`] closes the element.
 //!
 //! A statement can fail partway through, e.g. with an integer overflow in row 100,000. If no part of its element has
-//! been sent, the writer rewinds and writes only the error. Otherwise the writer closes the open arrays and appends the
-//! error after the rows.
+//! been sent, the writer discards the partial element and writes only the error. Otherwise the writer closes the open
+//! arrays and appends the error after the rows.
 //!
 //! Invariants:
-//! * A read keeps at most one chunk of output and one row in memory (D12).
+//!
+//! * A read keeps at most one chunk of output and one row in memory (invariant D12).
 //! * The output sent so far is always a prefix of a valid document, regardless of later errors.
 
 use std::borrow::Cow;
@@ -69,9 +70,9 @@ pub enum ElementShape {
 pub struct ResponseTail {
     /// The error message, if the whole request failed.
     pub error: Option<String>,
-    /// A machine-readable code for that error.
+    /// A machine-readable code for `error`.
     pub code: Option<Cow<'static, str>>,
-    /// Wall-clock duration of the request; included with `timings`.
+    /// Wall-clock duration of the request. It is reported as `time` if the client set the `timings` parameter.
     pub elapsed: Duration,
     /// The sequence number of a queued write, or 0 for other requests.
     pub sequence: u64,
@@ -88,14 +89,14 @@ pub struct ResultsWriter {
     element: Option<Element>,
     /// Whether any output has been taken for sending.
     has_sent_output: bool,
-    /// The error for a value that JSON cannot represent.
+    /// The error that was recorded when a result contained a value that JSON cannot represent, such as infinity.
     unencodable: Option<EncodeError>,
     /// The warnings that have not been written yet; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
-    /// Reserved memory for an encoded write reply, which is fully buffered.
+    /// The memory reservation for the encoded results of a write, which are buffered in full instead of being streamed.
     reply_memory: MemoryReservation,
-    /// Whether [`Self::write_reply`] stopped because read memory is exhausted. If so, the output is incomplete and the
-    /// caller must discard it instead of calling [`Self::finish`].
+    /// Whether [`Self::write_reply`] stopped because the node's memory budget for reads and results is exhausted. If
+    /// so, the output is incomplete and the caller must discard it instead of calling [`Self::finish`].
     pub is_out_of_memory: bool,
 }
 
@@ -157,12 +158,12 @@ impl ResultsWriter {
         }
     }
 
-    /// Completes the response and returns the output that has not been taken yet.
+    /// Completes the response and returns the output that [`Self::take_output`] has not already returned.
     ///
     /// # Errors
     ///
-    /// Returns [`EncodeError`] if a value could not be encoded and no output has been taken. If output has been taken,
-    /// the error is written into the current element instead.
+    /// Returns [`EncodeError`] if a value could not be encoded and no output has been taken for sending. If part of the
+    /// response has already been taken, the error is written into the current statement's result instead.
     pub fn finish(mut self, tail: &ResponseTail) -> Result<Vec<u8>, EncodeError> {
         if let Some(unencodable) = self.unencodable.take() {
             if !self.has_sent_output {
@@ -215,7 +216,7 @@ impl ResultsWriter {
                 self.reserve_reply_memory(writer::string_bytes_max(text.as_bytes()))?;
                 self.end(ResultEnd::Failed(text.clone()), Duration::ZERO)
             }
-            // A result kind that this version does not know, sent by a node with a newer version.
+            // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
             None => self.write_changes(WriteCounters::default(), elapsed),
         }
     }
@@ -269,7 +270,8 @@ impl ResultsWriter {
         )
     }
 
-    /// Reserves read memory for the output so far plus `more` bytes. Returns `Break` if there is not enough memory.
+    /// Reserves memory from the node's read memory budget for the output so far plus `more` bytes. Returns `Break` if
+    /// the budget is exhausted.
     fn reserve_reply_memory(&mut self, more: usize) -> ControlFlow<()> {
         self.is_out_of_memory = self.reply_memory.try_set(self.json.out.len() + more).is_err();
         match self.is_out_of_memory {
@@ -280,8 +282,8 @@ impl ResultsWriter {
 
     /// Returns the maximum number of bytes that [`Self::write_row`] writes for `cells`.
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // With `blob_array`, each byte takes up to three digits and a comma. With `pretty`, each byte is also on its
-        // own line, indented six levels.
+        // If `blob_array` is true, each BLOB byte takes up to three digits and a comma. If `pretty` is also true, each
+        // byte is on its own line, indented six levels.
         let array_item_bytes = if self.style.pretty { 29 } else { 4 };
         let columns = self.element.iter().flat_map(|element| &element.columns);
         let cell_bytes = |(column, cell): (&Column, &CellRef<'_>)| {
@@ -403,7 +405,7 @@ impl ResultsWriter {
         std::mem::replace(&mut self.json.out, next)
     }
 
-    /// Writes a row. If a value cannot be encoded, rewinds the partial row and records the error.
+    /// Writes a row. If a value cannot be encoded, discards the partially written row and records the error.
     fn add_row(&mut self, element: &mut Element, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         let mark = self.json.mark();
         match self.write_row(&element.columns, cells) {
@@ -491,7 +493,8 @@ impl JsonRowEncoder {
         }
     }
 
-    /// Treats the first result as the result of [`VISIBLE_INDEX_QUERY`], and reports it as `raft_index`.
+    /// Makes the encoder treat the first result as the result of [`VISIBLE_INDEX_QUERY`]. That result is omitted from
+    /// `results`, and its value is reported as `raft_index`.
     #[must_use]
     pub fn with_visible_index(mut self) -> Self {
         self.is_visible_index_pending = true;
@@ -607,7 +610,7 @@ fn non_finite_name(value: f64) -> &'static str {
 struct Column {
     /// The column's name as a JSON string, qualified with the table name if requested.
     key: Vec<u8>,
-    /// The unescaped name.
+    /// The same name as `key`, without JSON quoting and escaping.
     name: String,
     /// The declared type in lowercase, or an empty string if there is none.
     declared: String,
@@ -622,7 +625,8 @@ struct Column {
 }
 
 impl Column {
-    /// Builds the columns of a result. With `stored_dates`, timestamps are not converted.
+    /// Builds the columns of a result. If `stored_dates` is true, dates are returned as stored instead of being
+    /// converted to RFC 3339.
     fn from_columns(columns: &Columns, stored_dates: bool) -> Vec<Self> {
         let mut all: Vec<Self> = columns
             .names

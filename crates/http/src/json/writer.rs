@@ -197,7 +197,7 @@ impl JsonWriter {
         self.after_key = true;
     }
 
-    /// Writes the comma and line break that precede a value or key.
+    /// Writes the comma and, in indented output, the line break that precede a value or key, where they are needed.
     fn write_separator(&mut self) {
         if std::mem::take(&mut self.after_key) {
             return;
@@ -278,7 +278,7 @@ pub fn value_bytes_max(cell: CellRef<'_>) -> usize {
         }
 }
 
-/// Appends `bytes` as a JSON string in base64.
+/// Appends `bytes` as a base64-encoded JSON string.
 pub fn push_base64(out: &mut Vec<u8>, engine: &impl Engine, bytes: &[u8]) {
     out.push(b'"');
     let begin = out.len();
@@ -327,7 +327,8 @@ fn push_escape(out: &mut Vec<u8>, byte: u8) {
     out.extend_from_slice(&[b'\\', short]);
 }
 
-/// Appends a run of non-ASCII bytes, and returns the remaining text.
+/// Appends the non-ASCII bytes at the start of `text`, replacing each invalid UTF-8 byte with `\ufffd`. Returns the
+/// rest of `text`.
 fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
     let end = text.iter().position(|byte| *byte < 0x80).unwrap_or(text.len());
     let (run, rest) = text.split_at(end);
@@ -456,8 +457,8 @@ const SECONDS_PER_DAY: i64 = 86_400;
 #[error("Time.MarshalText: year outside of range [0,9999]")]
 pub struct TimeOutOfRange;
 
-/// Formats an integer from a `date`, `datetime` or `timestamp` column, which is in seconds or milliseconds since the
-/// Unix epoch.
+/// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
+/// Unix epoch, or milliseconds if its magnitude exceeds [`TIMESTAMP_SECONDS_MAX`].
 pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
     let (seconds, nanoseconds) = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
         (value.div_euclid(1000), value.rem_euclid(1000) as u32 * 1_000_000)
@@ -475,8 +476,8 @@ pub fn format_time(time: SystemTime) -> String {
         .map_or_else(|_| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
 }
 
-/// Formats text from a `date`, `datetime` or `timestamp` column as Go's `time` package would. Accepts the formats that
-/// are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
+/// Converts text from a `date`, `datetime` or `timestamp` column to RFC 3339, as Go's `time` package would. Accepts the
+/// formats that are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
 pub fn format_text_timestamp(text: &[u8]) -> String {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
     DateTime::parse(text).map_or_else(|| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())

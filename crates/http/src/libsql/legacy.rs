@@ -50,7 +50,7 @@ pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return response,
     };
     if body.is_empty() {
-        // libSQL clients never send an empty body, so redirect to the console as for any other method.
+        // libSQL clients never send an empty body, so treat this request like `GET /` and redirect to the web console.
         return ApiResponse::redirect(StatusCode::FOUND, HOME_PATH);
     }
     let parsed = message::parse_message(&body).and_then(|message: StatementsBody| {

@@ -45,7 +45,8 @@ pub struct HranaProtocolError(pub String);
 /// The body of a pipeline request.
 #[derive(Debug, Deserialize)]
 pub struct PipelineBody<'j> {
-    /// The baton of the stream to continue, as returned by the previous response; `None` opens a new stream.
+    /// The baton (the encoded stream state) from the previous response, which continues that stream. `None` opens a new
+    /// stream.
     pub baton: Option<String>,
     #[serde(borrow)]
     requests: Option<Vec<RequestJson<'j>>>,
@@ -54,7 +55,8 @@ pub struct PipelineBody<'j> {
 /// The body of a `/v3/cursor` or `/v1/batch` request.
 #[derive(Debug, Deserialize)]
 pub struct CursorBody<'j> {
-    /// The baton of the stream to continue, as returned by the previous response; `None` opens a new stream.
+    /// The baton (the encoded stream state) from the previous response, which continues that stream. `None` opens a new
+    /// stream.
     pub baton: Option<String>,
     #[serde(borrow)]
     batch: BatchJson<'j>,
@@ -67,7 +69,7 @@ pub struct ExecuteBody<'j> {
     stmt: StatementJson<'j>,
 }
 
-/// A request on a stream.
+/// A request on a Hrana stream, which is the protocol's equivalent of a database connection.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StreamRequest {
     /// Runs one statement.
@@ -76,7 +78,7 @@ pub enum StreamRequest {
     Batch(Vec<BatchStep>),
     /// Runs a multi-statement SQL string, stopping at the first error.
     Sequence(SqlSource),
-    /// Describes the first statement of a SQL string.
+    /// Describes the first statement of a SQL string without executing it.
     Describe(SqlSource),
     /// Stores a SQL string under an ID.
     StoreSql(i32, String),
@@ -106,7 +108,7 @@ impl StreamRequest {
         }
     }
 
-    /// Returns the total size of the stored SQL that this request references.
+    /// Returns the total size in bytes of the strings in `stored_sql` that this request references by ID.
     pub fn stored_bytes(&self, stored_sql: &BTreeMap<i32, String>) -> usize {
         match self {
             Self::Execute(statement) => statement.text.stored_bytes(stored_sql),
@@ -159,7 +161,7 @@ pub enum SocketRequest {
     OnStream(i32, StreamRequest),
 }
 
-/// A SQL string, or a reference to a stored one.
+/// A SQL string, or the ID of a string that the client stored earlier with a `store_sql` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SqlSource {
     /// The SQL itself.
@@ -192,7 +194,7 @@ pub struct HranaStatement {
 /// One step of a batch.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BatchStep {
-    /// The condition for running the step; `None` always runs it.
+    /// The condition for running the step. If it is `None`, the step always runs.
     pub condition: Option<StepCondition>,
     /// The statement.
     pub statement: HranaStatement,
@@ -201,9 +203,9 @@ pub struct BatchStep {
 /// A condition on the outcome of earlier steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepCondition {
-    /// The step ran and succeeded.
+    /// The step with this index ran and succeeded.
     Ok(usize),
-    /// The step failed or was skipped.
+    /// The step with this index failed or was skipped.
     Error(usize),
     /// The inner condition is false.
     Not(Box<Self>),
@@ -288,7 +290,7 @@ struct ConditionJson {
     conds: Option<Vec<Self>>,
 }
 
-/// Parses a request body or WebSocket message. The message of a JSON syntax error includes the error's position.
+/// Parses a request body or WebSocket message. For invalid JSON, the returned error includes the line and column.
 pub fn parse_message<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, HranaProtocolError> {
     let text = str::from_utf8(body).map_err(|_| HranaProtocolError("request body is not valid UTF-8".to_owned()))?;
     if body.len() > MESSAGE_BYTES_MAX {
@@ -296,7 +298,7 @@ pub fn parse_message<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, HranaP
             "request body exceeds {MESSAGE_BYTES_MAX} bytes; split it into several requests"
         )));
     }
-    // Each item takes at least one byte, so a short body does not need to be counted.
+    // Each item takes at least one byte, so a body of at most `JSON_ITEMS_MAX` bytes cannot exceed the item limit.
     if body.len() > JSON_ITEMS_MAX && count_items(body) > JSON_ITEMS_MAX {
         let text = format!(
             "request body has more than {JSON_ITEMS_MAX} array and object items; split it into several requests"
@@ -480,7 +482,8 @@ impl ValueJson<'_> {
                 let digits: String = serde_json::from_str(literal).map_err(|_| invalid_value())?;
                 Value::Integer(digits.parse().map_err(|_| invalid_value())?)
             }
-            // JavaScript serializes infinities and NaN as null. Any other JSON number is also valid Rust float syntax.
+            // JavaScript serializes infinities and NaN as `null`, which is bound as SQL NULL. Every JSON number is also
+            // valid Rust float syntax, so the next arm can parse the literal directly.
             "float" if literal == "null" => return Ok(None),
             "float" => Value::Real(literal.parse().map_err(|_| invalid_value())?),
             "text" => Value::Text(serde_json::from_str(literal).map_err(|_| invalid_value())?),

@@ -114,7 +114,7 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
     ok_response(JSON_CONTENT_TYPE, out)
 }
 
-/// Handles `/v3/cursor`: runs a batch and responds with one line of JSON per row.
+/// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
 async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
     let body = match request.read_body().await {
         Ok(body) => body,
@@ -178,7 +178,7 @@ async fn stream_cursor_response(
     };
     tokio::spawn(async move {
         let rest = work.await;
-        // The client may have disconnected.
+        // Sending fails only if the client has disconnected, so the error can be ignored.
         sender.send(Ok(rest.into())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });

@@ -53,7 +53,7 @@ pub struct HranaError {
 pub struct ResultCounters {
     /// The number of changed rows.
     pub rows: i64,
-    /// The last rowid, after an INSERT.
+    /// The rowid of the last inserted row, if the statement was an INSERT and the rowid is known.
     pub rowid: Option<i64>,
 }
 
@@ -83,7 +83,7 @@ pub struct ResultWriter {
     rows: usize,
     /// The number of upcoming results to discard because they come from internal statements.
     results_to_discard: usize,
-    /// Receives full chunks; `None` if the response is not streamed.
+    /// The channel to which full chunks of `json` are sent, or `None` if the response is not streamed.
     chunks: Option<mpsc::Sender<CursorChunk>>,
     /// The JSON-encoded size of the error messages in `outcomes`.
     errors_bytes: usize,
@@ -158,7 +158,7 @@ impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
             FailureKind::Rejected | FailureKind::NoSuchTable => return Self::from_sqlite(&error.message),
-            // The operation definitely had no effect. Clients retry on this code.
+            // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.
             FailureKind::NoLeader
             | FailureKind::NoRedirect
             | FailureKind::Redirect
@@ -204,8 +204,8 @@ impl ResultWriter {
         }
     }
 
-    /// Sends the buffer if it has reached the chunk size, waiting for channel capacity. Returns false if the client has
-    /// disconnected.
+    /// If the response is streamed and `json` has reached [`CHUNK_BYTES`], sends `json` as one chunk, waiting while the
+    /// channel is full. Returns false if sending fails because the client has disconnected.
     pub async fn flush(&mut self) -> bool {
         match &self.chunks {
             Some(chunks) if self.json.len() >= CHUNK_BYTES => {
@@ -331,7 +331,8 @@ impl ResultWriter {
         }
     }
 
-    /// Reserves read memory for the buffered results plus `additional_bytes`. The error is a message for the client.
+    /// Reserves memory from the node's read memory budget for the buffered results plus `additional_bytes`. Fails with
+    /// a message for the client if the budget is exhausted or the buffered results exceed [`RESULTS_BYTES_MAX`].
     fn reserve_memory(&mut self, additional_bytes: usize) -> Result<(), String> {
         match self.json.len() + self.errors_bytes {
             bytes if bytes > RESULTS_BYTES_MAX => Err(RESULTS_TOO_LARGE_MESSAGE.to_owned()),
@@ -518,8 +519,8 @@ pub async fn add_read_results(body: ResponseBody, results: &mut ResultWriter) ->
 
 /// Decodes one chunk of a row stream into `results`. Returns true if the read has ended or was stopped.
 fn add_read_chunk(chunk: &[u8], results: &mut ResultWriter) -> Result<bool, Error> {
-    // Divide the size by 8 so that `run_cpu_bound` decodes chunks of normal size inline. Only a chunk that contains a
-    // large row then exceeds the inline threshold.
+    // `run_cpu_bound` runs the closure inline if the size is below a threshold. Report one eighth of the real size, so
+    // that chunks of normal size are decoded inline and only a chunk that contains a large row exceeds the threshold.
     let replayed = run_cpu_bound(chunk.len() as u64 / 8, || replay(chunk, results));
     match replayed.map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
         ReplayProgress::More => Ok(false),
@@ -541,14 +542,14 @@ pub fn first_integer(outcome: &StatementResult) -> Option<i64> {
     }
 }
 
-/// Adds the result of a statement that went through the log or ran in a transaction. `rowid` is the last inserted rowid
-/// after the statement, if known.
+/// Adds the result of a statement that was replicated through the Raft log or ran in a transaction. `rowid` is the
+/// value of `last_insert_rowid()` after the statement, if known.
 pub fn add_result(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
     match &outcome.kind {
         Some(OutcomeKind::Error(text)) => results.record_error(HranaError::from_sqlite(text)),
         Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
         Some(OutcomeKind::Changes(changes)) => results.push_empty_result(reported_counters(class, *changes)),
-        // A result kind that this version does not know, sent by a node with a newer version.
+        // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
         None => results.push_empty_result(ResultCounters::default()),
     }
 }

@@ -60,8 +60,8 @@ const LOGIN_BYTES_MAX: usize = 32 * 1024;
 /// Size of the socket's read buffer.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
 
-/// Maximum size of an outgoing frame. Large responses are fragmented, because tungstenite retains a buffer as large as
-/// the largest frame.
+/// Maximum size of an outgoing frame. Large responses are split into several frames, because the `tungstenite`
+/// WebSocket library retains a buffer as large as the largest frame that it has sent.
 const FRAME_BYTES_MAX: usize = 64 * 1024;
 
 /// Maximum total size of the requests queued on a socket's streams. Reading from the socket pauses at this limit.
@@ -85,7 +85,8 @@ pub fn is_upgrade(head: &Parts) -> bool {
     head.method == Method::GET && upgrade.is_some_and(|upgrade| upgrade.eq_ignore_ascii_case(b"websocket"))
 }
 
-/// Accepts a WebSocket upgrade. The client authenticates with its first message.
+/// Accepts a WebSocket upgrade request. The client authenticates later, with the first message that it sends on the
+/// WebSocket.
 pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<SocketAddr>) -> ApiResponse {
     let (Some(key), Some(upgrade)) = (
         head.headers.get(SEC_WEBSOCKET_KEY),
@@ -125,7 +126,7 @@ pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<So
     ApiResponse::empty(StatusCode::SWITCHING_PROTOCOLS).with_headers(headers)
 }
 
-/// One permit for each authenticated socket.
+/// Limits the number of authenticated WebSockets to [`SOCKETS_MAX`]. Each authenticated socket holds one permit.
 static SOCKET_PERMITS: Semaphore = Semaphore::const_new(SOCKETS_MAX);
 
 /// State that a [`Connection`] shares with its [`MeteredSocket`].
@@ -178,7 +179,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MeteredSocket<S> {
     }
 }
 
-/// Idle time before the server sends a ping. If the client stays silent for another interval, the connection is closed.
+/// How long the server waits for a message before it sends a ping. If nothing arrives for another interval, the server
+/// closes the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Serves a socket until one side closes it.
@@ -252,7 +254,7 @@ struct QueuedRequest {
     request: StreamRequest,
     /// The client's permissions when the request arrived.
     identity: CallerIdentity,
-    /// This request's share of [`QUEUED_BYTES_MAX`].
+    /// The permits that count this request's size against [`QUEUED_BYTES_MAX`] while the request is queued.
     permit: Option<OwnedSemaphorePermit>,
     memory: MemoryReservation,
 }
@@ -263,7 +265,7 @@ struct Connection {
     client: Option<SocketAddr>,
     /// The authenticated client, or the authentication error.
     identity: Result<CallerIdentity, HranaError>,
-    /// This socket's share of [`SOCKETS_MAX`], acquired at the first successful login.
+    /// The permit that counts this socket against [`SOCKETS_MAX`]. It is acquired at the first successful login.
     socket_permit: Option<SemaphorePermit<'static>>,
     meter: Arc<SocketMeter>,
     /// Limits the total size of queued requests, with one permit per byte.
@@ -271,7 +273,7 @@ struct Connection {
     /// Stored SQL by ID, shared by all streams.
     stored_sql: BTreeMap<i32, String>,
     stored_sql_memory: MemoryReservation,
-    /// Streams by ID. Each runs in its own task.
+    /// The request queue of each open stream, keyed by stream ID. Each stream runs in its own task.
     streams: HashMap<i32, mpsc::Sender<QueuedRequest>>,
     responses: mpsc::Sender<Message>,
 }
@@ -351,8 +353,8 @@ impl Connection {
         self.identity = authorized.map_err(|denied| HranaError::new("AUTH_JWT_INVALID", denied.to_string()));
     }
 
-    /// Handles a request whose message size is `bytes`. Returns the response, or `None` if the request was queued and
-    /// its stream's task will respond.
+    /// Handles a request that arrived in a message of `bytes` bytes. Returns the response, or `None` if the request was
+    /// queued on a stream, whose task sends the response later.
     async fn handle_request(&mut self, id: i32, hrana_request: SocketRequest, bytes: usize) -> Option<Message> {
         if let Ok(identity) = &self.identity {
             // Authenticate again, because the users file may have changed.
@@ -407,8 +409,8 @@ impl Connection {
         )))
     }
 
-    /// Queues a request on the stream `stream_id`, waiting for capacity if necessary. `bytes` is the size of its
-    /// message.
+    /// Queues a request on the stream `stream_id`, waiting if the queue is full. `bytes` is the size of the WebSocket
+    /// message that contained the request.
     async fn queue_on_stream(
         &mut self,
         stream_id: i32,
@@ -418,7 +420,8 @@ impl Connection {
         let bytes = bytes + queued.request.stored_bytes(&self.stored_sql);
         let too_large = |message| HranaError::new("SQLITE_TOOBIG", message);
         queued.memory.try_set(bytes).map_err(too_large)?;
-        // Resolve SQL IDs now, because a `close_sql` may arrive before the request runs.
+        // Replace the IDs of stored SQL with the SQL text now, because a `close_sql` request may remove the text before
+        // this request runs.
         queued.request.resolve_stored_sql(&self.stored_sql);
         let share = bytes.min(QUEUED_BYTES_MAX as usize) as u32;
         queued.permit = Arc::clone(&self.queue_capacity).acquire_many_owned(share).await.ok();
@@ -481,6 +484,6 @@ fn finish_message_with_error(mut out: Vec<u8>, error: &HranaError) -> Message {
 }
 
 fn text_message(json: Vec<u8>) -> Message {
-    // The JSON is always valid UTF-8, because invalid bytes from the database are replaced.
+    // The conversion cannot fail, because the JSON encoder replaces any invalid UTF-8 that it reads from the database.
     Message::Text(service::into_reserved_bytes(json).try_into().unwrap_or_default())
 }

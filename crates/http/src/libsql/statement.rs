@@ -16,7 +16,7 @@ mod tests;
 pub enum StatementClass {
     /// `BEGIN` in any mode.
     Begin(BeginMode),
-    /// `COMMIT`, `END`
+    /// `COMMIT` or `END`.
     Commit,
     /// `ROLLBACK` of the whole transaction.
     Rollback,
@@ -28,7 +28,7 @@ pub enum StatementClass {
     RollbackTo(String),
     /// `PRAGMA name=value` for one of [`STREAM_SETTINGS`].
     Set(&'static str, bool),
-    /// `PRAGMA name` for one of [`STREAM_SETTINGS`].
+    /// `PRAGMA name`, which reads the value of one of the [`STREAM_SETTINGS`].
     Get(&'static str),
     /// `PRAGMA name=value` for one of [`IGNORED_PRAGMAS`].
     Ignored(&'static str),
@@ -39,7 +39,8 @@ pub enum StatementClass {
 }
 
 impl StatementClass {
-    /// Returns whether the statement runs against the database, as opposed to controlling the stream.
+    /// Returns whether the statement is sent to the database for execution, as opposed to controlling a transaction or
+    /// accessing a stream setting.
     pub fn runs_on_database(&self) -> bool {
         matches!(self, Self::Read | Self::Write(_) | Self::Ignored(_))
     }
@@ -48,24 +49,24 @@ impl StatementClass {
 /// The mode of a `BEGIN` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BeginMode {
-    /// `BEGIN`, `BEGIN DEFERRED`
+    /// `BEGIN` or `BEGIN DEFERRED`.
     Deferred,
-    /// `BEGIN IMMEDIATE`, `BEGIN EXCLUSIVE`
+    /// `BEGIN IMMEDIATE` or `BEGIN EXCLUSIVE`.
     Write,
     /// `BEGIN CONCURRENT`
     Concurrent,
-    /// `BEGIN READONLY`, `BEGIN TRANSACTION READONLY`
+    /// `BEGIN READONLY` or `BEGIN TRANSACTION READONLY`.
     Read,
 }
 
 /// Which counters a statement's result reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportedCounters {
-    /// No counters: the statement changes the schema or a setting.
+    /// No counters, e.g. for a statement that changes the schema or a setting.
     Nothing,
     /// The number of changed rows.
     Rows,
-    /// The number of changed rows, and the last rowid.
+    /// The number of changed rows, and the rowid of the last inserted row.
     RowsAndRowid,
 }
 
@@ -81,8 +82,8 @@ pub const STREAM_SETTINGS: [&str; 5] = [
 /// The PRAGMA that enables foreign key enforcement. As in libSQL, it is on by default.
 pub const FOREIGN_KEYS: &str = "foreign_keys";
 
-/// PRAGMAs that only the server may set. If a client sets one, the statement has no effect and returns the current
-/// value.
+/// PRAGMAs that only the server may set. If a client tries to set one of them, the statement changes nothing and
+/// returns the PRAGMA's current value.
 const IGNORED_PRAGMAS: [&str; 18] = [
     "analysis_limit",
     "auto_vacuum",
@@ -138,8 +139,8 @@ pub fn classify_sql(text: &str) -> StatementClass {
     }
 }
 
-/// Returns the keyword that makes a statement a write. `REPLACE` counts only before `INTO`, because `replace()` is also
-/// a function.
+/// Returns the first of the [`WRITE_KEYWORDS`] in `words`, or `None` if there is none. `REPLACE` counts only if `INTO`
+/// follows it, because `replace()` is also a function.
 fn find_write_keyword(mut words: sql::Tokens<'_>) -> Option<&str> {
     loop {
         let word = words.next()?;
@@ -169,7 +170,7 @@ fn parse_begin_mode(mut words: sql::Tokens<'_>) -> BeginMode {
     }
 }
 
-/// Parses a savepoint name. Names are case-insensitive.
+/// Parses a savepoint name and converts it to lower case, because savepoint names are case-insensitive.
 fn parse_savepoint_name(mut words: sql::Tokens<'_>) -> String {
     words.accept("SAVEPOINT");
     unquoted(words.next().unwrap_or_default()).to_ascii_lowercase()
@@ -195,8 +196,8 @@ fn classify_pragma(mut words: sql::Tokens<'_>) -> StatementClass {
         }
         (Some(setting), _) => StatementClass::Get(setting),
         (None, Some(name)) if is_set => StatementClass::Ignored(name),
-        // Any other argument is either an object name, as in `table_info(t)`, or a value to store, as in
-        // `user_version=5`.
+        // For any other PRAGMA, an argument is either an object name, as in `table_info(t)`, or a value to store, as in
+        // `user_version=5`. Only the second form is a write.
         _ if is_set && !is_introspection_pragma(name) => StatementClass::Write(ReportedCounters::Nothing),
         _ if name.eq_ignore_ascii_case("optimize") => StatementClass::Write(ReportedCounters::Nothing),
         _ => StatementClass::Read,
@@ -210,7 +211,7 @@ fn is_introspection_pragma(name: &str) -> bool {
     suffixes.iter().any(|suffix| name.ends_with(suffix))
 }
 
-/// Parses a boolean PRAGMA value as SQLite does.
+/// Parses a boolean PRAGMA value. As in SQLite, `on`, `yes`, `true` and nonzero integers are true.
 fn parse_pragma_bool(value: &str) -> bool {
     let value = unquoted(value).to_ascii_lowercase();
     matches!(value.as_str(), "on" | "yes" | "true") || value.parse::<i64>().is_ok_and(|number| number != 0)

@@ -46,11 +46,11 @@ pub const STORED_SQL_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 const NESTED_TRANSACTION_ERROR: &str = "cannot start a transaction within a transaction";
 
-/// The statement that is added after an INSERT with RETURNING to fetch the last rowid. The INSERT's own result contains
-/// rows instead of counters.
+/// The statement that is added after an INSERT with a RETURNING clause to fetch the last inserted rowid. It is needed
+/// because the result of such an INSERT contains the returned rows, but no rowid.
 const LAST_ROWID_SQL: &str = "SELECT last_insert_rowid()";
 
-/// A Hrana stream, bound to the service and the caller for the duration of one request.
+/// A Hrana stream, together with the service and the client that it uses while one request is being handled.
 pub struct HranaStream<'r> {
     service: &'r Service,
     caller: &'r Caller,
@@ -74,10 +74,11 @@ pub struct StreamState {
     /// releasing the outermost savepoint then commits the transaction.
     #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
     savepoints: Vec<String>,
-    /// Whether a failed COMMIT just ended the transaction. Clients follow up with a ROLLBACK, which must succeed.
+    /// Whether the previous statement was a COMMIT that failed and ended the transaction. Clients send a ROLLBACK after
+    /// a failed COMMIT, and that ROLLBACK must succeed even though no transaction is open.
     #[serde(rename = "f", default, skip_serializing_if = "std::ops::Not::not")]
     commit_failed: bool,
-    /// `last_insert_rowid()`, `changes()` and `total_changes()`.
+    /// The stream's values of `last_insert_rowid()`, `changes()` and `total_changes()`, in that order.
     #[serde(rename = "c", default, skip_serializing_if = "Option::is_none")]
     counters: Option<(i64, i64, i64)>,
 }
@@ -171,12 +172,14 @@ impl<'r> HranaStream<'r> {
 
     /// Returns the baton for the next request; `None` once the stream is closed.
     pub fn baton(&self) -> Option<String> {
-        // Serialization cannot fail, because `serde_json` accepts integer map keys.
+        // Serialization cannot fail. JSON requires string keys, but `serde_json` converts the integer keys of
+        // `stored_sql` to strings.
         let state = serde_json::to_vec(&self.state).unwrap_or_default();
         (!self.is_closed).then(|| URL_SAFE_NO_PAD.encode(state))
     }
 
-    /// Returns whether `steps` leave the stream's state unchanged, so that the baton is known before they run.
+    /// Returns whether `steps` are certain to leave the stream's state unchanged. If so, the baton for the next request
+    /// can be computed before the steps run.
     pub fn is_unchanged_by(&self, steps: &[BatchStep]) -> bool {
         let is_stateless = |step: &BatchStep| {
             let text = self.resolve_sql(step.statement.text.clone()).unwrap_or_default();
@@ -189,7 +192,7 @@ impl<'r> HranaStream<'r> {
         self.state.transaction.is_none() && !self.state.commit_failed && steps.iter().all(is_stateless)
     }
 
-    /// Returns the state, for the next request.
+    /// Returns the stream's state, which [`Self::resume`] accepts for the next request.
     pub fn into_state(self) -> StreamState {
         self.state
     }
@@ -262,7 +265,7 @@ impl<'r> HranaStream<'r> {
     pub async fn close(&mut self) {
         self.is_closed = true;
         if let Ok(Some(token)) = self.transaction_token() {
-            // If the rollback fails, the transaction eventually times out.
+            // A failed rollback can be ignored, because the transaction eventually times out.
             self.service.rollback(self.caller, token).await.ok();
             self.state.end_transaction();
         }
@@ -322,7 +325,7 @@ impl<'r> HranaStream<'r> {
         }
     }
 
-    /// Runs each step of a batch whose condition is true.
+    /// Runs the steps of a batch in order, skipping any step whose condition is false.
     pub async fn run_batch(&mut self, steps: Vec<BatchStep>, results: &mut ResultWriter) {
         // Each step gets its own copy of any stored SQL, so reserve memory for the copies.
         let stored = steps
@@ -479,7 +482,8 @@ impl<'r> HranaStream<'r> {
         };
         let reply = self.service.begin(self.caller, begin).await?.response;
         self.update_from_reply(&reply);
-        // Skip `foreign_keys`, which is the first setting and was passed with the BEGIN.
+        // Skip the first PRAGMA, which sets `foreign_keys`, because that setting was already passed in
+        // `BeginTransaction`.
         let settings: Vec<Statement> = self.setting_pragmas().into_iter().skip(1).collect();
         if let (Some(token), false) = (reply.token, settings.is_empty()) {
             let served = self
@@ -505,7 +509,7 @@ impl<'r> HranaStream<'r> {
         if results.is_ok(results.outcomes.len() - 1) {
             self.state.savepoints = vec![name];
         } else if let Ok(Some(token)) = self.transaction_token() {
-            // If the rollback fails, the transaction eventually times out.
+            // A failed rollback can be ignored, because the transaction eventually times out.
             self.rollback(token).await.ok();
         }
     }
@@ -604,7 +608,8 @@ impl<'r> HranaStream<'r> {
         let committed = self.commit(token).await;
         self.state.commit_failed = false;
         if let (Err(error), false) = (committed, has_failed) {
-            // A foreign key violation leaves the transaction open.
+            // Roll back explicitly, because a COMMIT that fails with a foreign key violation leaves the transaction
+            // open.
             self.rollback(token).await.ok();
             return Err(error);
         }
@@ -640,12 +645,13 @@ impl<'r> HranaStream<'r> {
         }
     }
 
-    /// Runs statements outside an interactive transaction, and adds a result for each. If `is_atomic` is set, they
-    /// succeed or fail together.
+    /// Runs statements outside an interactive transaction, and adds a result for each statement. If `is_atomic` is
+    /// true, the statements succeed or fail together.
     ///
     /// # Errors
     ///
-    /// Fails only if all statements succeeded but their COMMIT failed.
+    /// Fails only if the write failed as a whole, e.g. because its COMMIT violated a deferred constraint. All other
+    /// errors are recorded in `results`.
     async fn run_autocommit(
         &mut self,
         group: Vec<ClassifiedStatement>,
@@ -674,7 +680,7 @@ impl<'r> HranaStream<'r> {
         committed
     }
 
-    /// Runs reads on a single snapshot.
+    /// Runs read-only statements on a single snapshot of the database.
     async fn run_reads(&self, group: Vec<ClassifiedStatement>, results: &mut ResultWriter) -> Result<(), Error> {
         let statements: Vec<Statement> = group.into_iter().map(|classified| classified.statement).collect();
         let sql = make_linearizable_request(statements);
@@ -770,7 +776,8 @@ impl<'r> HranaStream<'r> {
             class if class.runs_on_database() => {
                 let described = self.service.describe_statement(self.caller, first).await;
                 match (described, self.transaction_token()?) {
-                    // The statement may refer to a table that exists only in this transaction.
+                    // Retry inside the open transaction, because the statement may refer to a table that the
+                    // transaction has created but not yet committed.
                     (Err(_), Some(token)) => self.describe_in_transaction(token, first, &class).await?,
                     (described, _) => described?,
                 }
@@ -835,7 +842,7 @@ impl<'r> HranaStream<'r> {
         Ok(description)
     }
 
-    /// Returns the SQL, looking it up if it is stored.
+    /// Returns the SQL text of `source`. If `source` is an ID, looks it up in the stream's stored SQL.
     fn resolve_sql(&self, source: SqlSource) -> Result<String, HranaError> {
         match source {
             SqlSource::Inline(sql) => Ok(sql),
@@ -875,7 +882,8 @@ fn setting_bit(name: &str) -> u8 {
     index.map_or(0, |index| 1 << index)
 }
 
-/// Classifies a statement. An assignment to an ignored PRAGMA is rewritten to read its value.
+/// Classifies a statement. A statement that sets a PRAGMA that only the server may set is rewritten to read that PRAGMA
+/// instead.
 fn classify_statement(mut statement: Statement) -> ClassifiedStatement {
     let mut class = classify_sql(&statement.sql);
     if let StatementClass::Ignored(name) = class {

@@ -341,7 +341,8 @@ async fn cross_origin_requests_are_rejected() {
     let body = json!({ "requests": [] }).to_string();
     for headers in [
         &[("origin", "http://evil.example")][..],
-        // The node has no users, so this token is not verified.
+        // The node has no users file, so it cannot verify this token, and the token does not exempt the request from
+        // the cross-site check.
         &[("origin", "http://evil.example"), ("authorization", "Bearer invented")],
         &[("sec-fetch-site", "cross-site")],
     ] {

@@ -37,7 +37,7 @@ fn read_all_files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
 }
 
 impl CheckOutput {
-    /// Asserts that the findings match the result of opening the log.
+    /// Asserts that the results of the offline check are consistent with `opened`, the result of opening the same log.
     pub fn assert_matches_open(&self, opened: Result<&Log, &Error>) {
         let corruption = &self.report.corruption;
         match opened {

@@ -13,7 +13,8 @@ use crate::{Error, LogDisk, open};
 /// A payload size that results in a 240-byte frame.
 const PAYLOAD_BYTES: usize = 200;
 
-/// Returns the frame offset of the `nth` record in the first segment, if all records have [`PAYLOAD_BYTES`] bytes.
+/// Returns the frame offset of the `nth` record in the first segment, assuming that every payload is [`PAYLOAD_BYTES`]
+/// bytes long.
 fn frame_offset(nth: u64) -> u64 {
     let head = frame_bytes(72);
     SEGMENT_HEADER_BYTES + head + nth * frame_bytes(PAYLOAD_BYTES)
@@ -256,8 +257,8 @@ fn crash_without_the_first_sector(rig: TestLog) -> MemDisk {
     let mut calls = 0;
     disk.crash(&mut |below| {
         calls += 1;
-        // The first call selects which directory changes persist. The second call decides whether the first unsynced
-        // sector persists, and 0 loses it.
+        // The first call of this closure selects which directory changes persist. The second call decides whether the
+        // first unsynced sector persists; returning 0 discards that sector.
         if calls == 2 { 0 } else { below - 1 }
     });
     drop((log, flusher));
@@ -308,7 +309,8 @@ fn disk_with_torn_batch(torn: TornBatch) -> MemDisk {
     crash_without_the_first_sector(rig)
 }
 
-/// Checks that the second record does not reappear when a new record of the same size replaces the first.
+/// Checks that the second record of the torn batch does not reappear when the lost first record is replaced by a new
+/// record of the same size.
 fn assert_torn_batch_stays_discarded(disk: MemDisk, torn: TornBatch) {
     let next = torn.records_before;
     let mut rig = TestLog::open(disk.clone()).expect("the torn tail should be discarded");
@@ -318,7 +320,8 @@ fn assert_torn_batch_stays_discarded(disk: MemDisk, torn: TornBatch) {
         .expect("appended");
     rig.flush_all();
     drop(rig);
-    // The only unsynced data is what a failed fsync left behind.
+    // Simulate a power failure that loses all unsynced data. At this point, only a failed fsync can have left such
+    // data.
     disk.crash(&mut |_| 0);
     let rig = TestLog::open(disk).expect("opens");
     let last = rig.log.status().last;

@@ -1,4 +1,5 @@
-//! Tests the log through its public API, both inline on a simulated disk and with threads on a real disk.
+//! Tests the log through its public API, both on a simulated disk with a manually driven flusher and on a real disk
+//! with background threads.
 
 mod basics;
 mod check;

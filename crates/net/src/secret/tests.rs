@@ -123,7 +123,7 @@ async fn admission_requires_matching_secret_files_if_either_node_has_one() {
 
 #[tokio::test]
 async fn reflected_proof_is_rejected() {
-    // A listener without the secret reflects the dialer's own proof.
+    // A listener that does not know the secret echoes the dialer's own proof back to the dialer.
     let secrets = make_secrets(None, Some(SECRET));
     let (mut near, mut far) = tokio::io::duplex(1024);
     let mirror = async {

@@ -1,4 +1,5 @@
-//! Tests the listener and the transport over loopback, with each other and with invalid input.
+//! Tests the listener and the transport over loopback connections, both against each other and against peers that send
+//! invalid input.
 
 use std::io;
 use std::net::SocketAddr;

@@ -51,7 +51,7 @@ async fn frames_arrive_whole_and_in_order_both_ways() {
         let frames: Vec<Bytes> = (0..100_u32)
             .map(|n| Bytes::from(vec![n as u8; (n as usize * 9_077) % 500_000]))
             .collect();
-        // Fill both directions concurrently.
+        // Send frames in both directions concurrently.
         let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
         assert!(one == frames && other == frames);
     }

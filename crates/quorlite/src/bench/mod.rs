@@ -11,8 +11,8 @@
 //!                                                            └─ report: latencies and failures
 //! ```
 //!
-//! Every response is validated, including its row count and values, so a server cannot score well by returning
-//! incorrect results.
+//! `quorlite bench` validates every measured response, e.g. its row count and the value returned by a point read, so
+//! that incorrect results do not count toward throughput. `rqbench` does not validate row counts or values.
 
 mod report;
 mod run;
@@ -79,7 +79,8 @@ struct RunOutcome {
     recorder: Recorder,
     started: SystemTime,
     acknowledged: u64,
-    /// How long the write queues took to drain. Set only for the `queued` workload.
+    /// How long the nodes' write queues took to drain after the run. Set only for the `queued` workload, and only if
+    /// `--no-setup` was not given.
     drain: Option<Duration>,
     verified: Option<workload::RowVerification>,
 }
@@ -347,7 +348,7 @@ pub enum ConsistencyLevel {
     Linearizable,
     /// Sends the read through the Raft log, like a write.
     Strong,
-    /// Lets the node choose the level.
+    /// Lets the node choose the level: `weak` on a voter and `none` on a read replica.
     Auto,
 }
 
@@ -422,13 +423,14 @@ pub struct BenchOptions {
     pub level: ConsistencyLevel,
     /// Rows per bulk request.
     pub batch: u64,
-    /// Number of rows in `bench_big`.
+    /// Number of rows in `bench_big`, the table that the `big` workload scans.
     pub rows: u64,
     /// Number of rows in `bench_read`, the table for point reads.
     pub keys: u64,
     /// Percentage of reads in the mixed workload.
     pub read_percent: u64,
-    /// Random seed for the keys to read.
+    /// Seed for the random number generator that chooses the keys to read and, in the `mixed` workload, whether each
+    /// request is a read or a write.
     pub seed: u64,
     /// The `Authorization` header line including CRLF, or empty if no user was given.
     pub authorization: String,
@@ -442,7 +444,7 @@ pub struct BenchOptions {
     pub failover_trace: bool,
     /// Whether to report results for each 100 ms window.
     pub timeline: bool,
-    /// Whether to create and fill the tables first.
+    /// Whether to create and fill the benchmark tables before the run.
     pub setup: bool,
     /// Whether to print the report as JSON.
     pub json: bool,

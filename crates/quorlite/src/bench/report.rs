@@ -31,7 +31,7 @@ pub struct Report<'a> {
     pub recorder: &'a Recorder,
     /// Wall-clock start time of the run, for correlating the results with external events, such as a node being killed.
     pub started: SystemTime,
-    /// Total number of acknowledged rows, including the warmup.
+    /// Total number of rows whose insert was acknowledged, including rows inserted during the warmup.
     pub acknowledged: u64,
     /// How long the write queue took to drain after the last queued write.
     pub drain: Option<Duration>,
@@ -337,7 +337,7 @@ impl Recorder {
         }
     }
 
-    /// Records a response that passed validation.
+    /// Records a request whose response passed validation.
     pub fn record_success(&mut self, request: CompletedRequest) {
         if request.is_write {
             self.update_longest_gap(request.completed, request.node);
@@ -383,7 +383,8 @@ impl Recorder {
             .saturating_sub(self.measurement_start)
     }
 
-    /// Ends the measurement interval at the last response. Called when the run is aborted.
+    /// Ends the measurement interval at the last successful response, if the interval has a fixed end that is later
+    /// than that response. Called when the run is aborted.
     pub fn end_measurement_early(&mut self) {
         self.measurement_end = self.measurement_end.map(|until| until.min(self.last_response));
     }
@@ -471,8 +472,8 @@ pub struct FailureCount {
     pub first: String,
 }
 
-/// Base-2 logarithm of the number of histogram buckets between two consecutive powers of two. With 128 buckets, the
-/// relative error is at most 0.8%.
+/// Base-2 logarithm of the number of histogram buckets between two consecutive powers of two. The value 7 gives 128
+/// buckets, which limits the relative error of a recorded latency to 0.8%.
 const SUB_BUCKET_BITS: u32 = 7;
 /// The histogram covers latencies up to 2^`VALUE_BITS_MAX` nanoseconds (about 18 minutes). Larger values go into the
 /// last bucket.
@@ -525,12 +526,13 @@ impl BenchHistogram {
         self.max
     }
 
-    /// Returns the exact maximum.
+    /// Returns the highest recorded latency, which is stored exactly rather than rounded to a bucket boundary.
     pub fn max(&self) -> Duration {
         self.max
     }
 
-    /// Returns the exact mean, or zero if the histogram is empty.
+    /// Returns the mean latency, computed from the exact values rather than from the buckets, or zero if the histogram
+    /// is empty.
     pub fn mean(&self) -> Duration {
         if self.count == 0 {
             Duration::ZERO
@@ -564,7 +566,7 @@ fn bucket_upper_bound(index: usize) -> u64 {
 /// Why a request failed. The report has one line for each kind of failure.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BenchFailure {
-    /// The connection could not be established, so nothing was sent.
+    /// The connection could not be established, so the request was not sent.
     #[error("could not connect: {0}")]
     Connect(String),
     /// The connection closed before the response was complete.
@@ -584,10 +586,11 @@ pub enum BenchFailure {
         /// First line of the body.
         text: String,
     },
-    /// The response has a top-level `error`, so the whole request failed.
+    /// The JSON response has a top-level `error` field, which means that the whole request failed.
     #[error("request failed: {0}")]
     Request(String),
-    /// A result has an `error`, so that statement failed.
+    /// One of the results in the JSON response has an `error` field, which means that the corresponding statement
+    /// failed.
     #[error("statement failed: {0}")]
     Statement(String),
     /// The response cannot be parsed, or reports success but has unexpected content.
@@ -610,7 +613,8 @@ impl BenchFailure {
         }
     }
 
-    /// Returns whether the node is down, unresponsive or without a leader, so that another node may succeed.
+    /// Returns whether this failure suggests that the node is down, is unresponsive or has no leader. In that case, a
+    /// request to another node may succeed.
     pub fn is_node_failure(&self) -> bool {
         match self {
             BenchFailure::Connect(_)

@@ -79,8 +79,8 @@ impl LoadPlan {
             RunLength::Time(duration) => slots_in(self.warmup + duration),
             RunLength::Requests(count) => slots_in(self.warmup) + count,
         };
-        // The run ends when a client takes the last slot. With zero slots, that would never happen and the clients
-        // would wait forever.
+        // Schedule at least one slot. An open loop ends when a client takes the last slot, so with zero slots the
+        // clients would wait forever.
         Some(Schedule {
             requests_per_s,
             slots: slots.max(1),
@@ -103,16 +103,17 @@ struct RunState {
     start: Instant,
     workload: RefCell<WorkloadGenerator>,
     recorder: RefCell<Recorder>,
-    /// Has one permit for each scheduled open-loop request that is due but not yet taken by a client. The semaphore is
-    /// closed when the run ends.
+    /// A semaphore with one permit for each open-loop request that is due but that no client has taken yet. The
+    /// semaphore is closed when an open loop ends or the run is aborted.
     due_slots: Arc<Semaphore>,
     slots_taken: Cell<u64>,
     requests_left: Cell<u64>,
     is_aborted: Cell<bool>,
 }
 
-/// A function that starts the pacer of an open loop. The pacer adds a permit to the semaphore whenever a slot is due,
-/// with the schedule beginning at the given instant. Tests substitute a pacer that uses virtual time.
+/// A function that starts the pacer of an open loop. The pacer adds a permit to the semaphore whenever the next request
+/// in the schedule is due. The `Instant` argument is the start time of the schedule. Tests substitute a pacer that uses
+/// virtual time.
 pub type StartPacer = fn(Schedule, Instant, Arc<Semaphore>);
 
 /// Runs `workload` with one client per connection. Must be called inside a `LocalSet`.
@@ -160,8 +161,8 @@ pub async fn run<E: SendRequest + 'static>(
 
 /// Starts a thread that releases the slots of an open loop as they become due, using the system clock.
 ///
-/// Tokio's timers have a resolution of one millisecond, which is longer than a write takes. A dedicated thread can
-/// sleep on the kernel's high-resolution timer instead.
+/// Tokio's timers have a resolution of one millisecond, which can be longer than the latency of a write. A dedicated
+/// thread can sleep on the kernel's high-resolution timer instead.
 pub fn spawn_pacer_thread(schedule: Schedule, start: Instant, due_slots: Arc<Semaphore>) {
     std::thread::spawn(move || {
         reduce_timer_slack();
@@ -209,8 +210,8 @@ impl RunState {
         }
     }
 
-    /// Counts one closed-loop request against the run's limits and returns its send time, or `None` if the run has
-    /// ended.
+    /// Returns the send time for the next closed-loop request, relative to the start of the run, or `None` if the run
+    /// has ended. After the warmup, each call uses up one of the requests that `--requests` allows.
     fn claim_closed_loop_request(&self) -> Option<Duration> {
         let now = self.start.elapsed();
         if self.is_aborted.get() || self.plan.end_time().is_some_and(|end| now >= end) || self.requests_left.get() == 0
@@ -248,7 +249,7 @@ impl RunState {
         });
     }
 
-    /// Records a failed request, then backs off if `--keep-going` is set and aborts the run otherwise.
+    /// Records a failed request. If `--keep-going` is set, waits for [`FAILURE_BACKOFF`]. Otherwise, aborts the run.
     async fn handle_failure(&self, sent: Duration, failure: &BenchFailure) {
         self.recorder.borrow_mut().record_failure(sent, failure);
         if self.plan.keep_going {
@@ -334,7 +335,8 @@ fn reduce_timer_slack() {
     #[cfg(target_os = "linux")]
     {
         let slack_ns = std::num::NonZeroU64::new(1_000);
-        // This fails only if a sandbox blocks `prctl`, in which case latencies include the default slack.
+        // This call fails only if a sandbox blocks `prctl`. The measured latencies then include the default timer
+        // slack.
         let _ = rustix::thread::set_current_timer_slack(slack_ns);
     }
 }
@@ -347,7 +349,7 @@ const READ_BUFFER_BYTES: usize = 64 * 1024;
 pub struct BenchResponse<'a> {
     /// HTTP status.
     pub status: u16,
-    /// The body, without chunked transfer encoding.
+    /// The response body, with any chunked transfer encoding already decoded.
     pub body: &'a [u8],
 }
 
@@ -633,7 +635,8 @@ impl ResponseDecoder {
         Ok(end + 4)
     }
 
-    /// Parses the headers and returns the first stage of the body.
+    /// Parses the headers and returns the decoder's next stage, which depends on the status and on how the body is
+    /// delimited.
     fn parse_headers<'a>(&mut self, headers: impl Iterator<Item = &'a str>) -> Result<DecodeStage, BenchFailure> {
         let (mut length, mut chunked) = (None, false);
         for header in headers {

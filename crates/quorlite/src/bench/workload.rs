@@ -133,7 +133,7 @@ impl WorkloadGenerator {
         }
     }
 
-    /// Writes the next request into `job`, reusing its buffer, and returns the expected response.
+    /// Builds the next request in `job`, reusing the body buffer of `job`, and returns the expected response.
     pub fn next_request(&mut self, job: &mut WorkloadRequest) -> ExpectedResponse {
         job.request.body.clear();
         job.keys = None;
@@ -151,7 +151,7 @@ impl WorkloadGenerator {
         }
     }
 
-    /// Marks the keys of `job` as acknowledged.
+    /// Records that the server acknowledged the rows that `job` inserts. Does nothing if `job` is a read.
     pub fn mark_acknowledged(&mut self, job: &WorkloadRequest) {
         let Some((first, count)) = job.keys else {
             return;
@@ -217,7 +217,8 @@ impl WorkloadGenerator {
     }
 }
 
-/// Writes a JSON array with one parameterized `INSERT` for each of the `rows` keys starting at `first`.
+/// Appends to `body` a JSON array of `rows` parameterized `INSERT` statements, one for each key in `first..first +
+/// rows`.
 fn write_insert_statements(table: &str, first: u64, rows: u64, body: &mut Vec<u8>) {
     for key in first..first + rows {
         body.extend_from_slice(if key == first { b"[" } else { b"," });
@@ -283,11 +284,11 @@ const CREATE_BIG_TABLE: &str = "CREATE TABLE IF NOT EXISTS bench_big \
 /// The row counts that [`verify_rows`] found after a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RowVerification {
-    /// Rows that were acknowledged.
+    /// Number of rows whose insert the server acknowledged.
     pub acknowledged: u64,
-    /// Acknowledged rows that were found.
+    /// Number of acknowledged rows that exist in the database.
     pub found: u64,
-    /// Rows that exist although their insert was not acknowledged, e.g. because the request timed out.
+    /// Number of rows that exist although their insert was not acknowledged, e.g. because the request timed out.
     pub unacknowledged_found: u64,
 }
 
@@ -298,7 +299,8 @@ impl RowVerification {
     }
 }
 
-/// Creates and fills the workload's tables. Returns the first unused key.
+/// Creates the workload's tables, and fills the tables that it reads. Returns the first key to use for inserts into
+/// `bench_write`, or 1 if the workload does not write.
 pub async fn prepare_tables(connection: &mut impl SendRequest, options: &BenchOptions) -> Result<u64, BenchFailure> {
     match options.kind {
         BenchWorkload::Write | BenchWorkload::Bulk | BenchWorkload::Queued => {}
@@ -455,7 +457,7 @@ async fn count_rows_in_ranges(
     }
 }
 
-/// Length of a row's value. With its 8-byte key, a row takes about 50 bytes.
+/// Length of a row's value in bytes. Together with its 8-byte key, a row takes about 50 bytes.
 const VALUE_BYTES: usize = 40;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";

@@ -6,11 +6,12 @@
 //!                    └──► StreamedResponse: status, headers, body
 //! ```
 //!
-//! A background runtime thread drives the sockets, so dropping a [`StreamedResponse`] closes its connection
-//! immediately. The server then cancels the abandoned query.
+//! Socket I/O runs on a background thread, so dropping an unfinished [`StreamedResponse`] closes its connection
+//! immediately, even while the calling thread is doing something else. The server then cancels the abandoned query.
 //!
-//! A request is retried on another host only if the connection could not be established. Once a request has been sent,
-//! the client cannot know whether it took effect, and a retry could run an `INSERT` twice.
+//! A request is retried on another host only if the connection could not be established. If the connection fails after
+//! the request was sent, the client cannot know whether the request took effect, and a retry could run an `INSERT`
+//! twice.
 
 pub mod options;
 pub mod upload;
@@ -45,7 +46,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for requests with [`RequestTimeout::Short`].
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How often the cluster membership is refreshed.
+/// Minimum time between two membership requests by [`ApiClient::discover_nodes`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Maximum number of bytes to read from the body of an error response.
@@ -173,7 +174,8 @@ impl ApiClient {
         Err(ClientError::NoHostAvailable)
     }
 
-    /// Sleeps for `duration`. Returns [`ClientError::Interrupted`] on Ctrl-C.
+    /// Sleeps for `duration`. If [`ApiClient::catch_interrupts`] has been called, Ctrl-C ends the sleep with
+    /// [`ClientError::Interrupted`].
     pub fn sleep(&self, duration: Duration) -> Result<(), ClientError> {
         self.block_on(None, async {
             tokio::time::sleep(duration).await;
@@ -287,7 +289,8 @@ pub struct OutgoingRequest<'a> {
     pub upload: Option<Upload>,
     /// How long to wait for the response.
     pub timeout: RequestTimeout,
-    /// Token of the interactive transaction that the request belongs to, as returned by the server at BEGIN.
+    /// Token of the interactive transaction that the request belongs to. The server returns this token in its response
+    /// to `BEGIN`.
     pub transaction: Option<String>,
 }
 
@@ -340,7 +343,8 @@ impl<'a> OutgoingRequest<'a> {
     }
 }
 
-/// A response whose body is streamed in constant memory. Dropping it early closes the connection.
+/// A response whose body is streamed through [`Read`] in constant memory. Dropping the response before the whole body
+/// has been received closes the connection.
 pub struct StreamedResponse<'c> {
     client: &'c ApiClient,
     response: reqwest::Response,
@@ -378,7 +382,8 @@ impl<'c> StreamedResponse<'c> {
     ///
     /// # Errors
     ///
-    /// [`ClientError::Unauthorized`], or [`ClientError::Status`] with the server's error message.
+    /// Returns [`ClientError::Unauthorized`] for status 401. For any other status, returns [`ClientError::Status`] with
+    /// the server's error message.
     pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
             StatusCode::OK => Ok(self),
@@ -437,13 +442,13 @@ pub enum ClientError {
     /// All hosts are unreachable.
     #[error("no host available to perform the request")]
     NoHostAvailable,
-    /// The only host is unreachable. The request was not sent.
+    /// A connection could not be established, and there was no other host to fail over to. The request was not sent.
     #[error("{0}")]
     Connect(String),
     /// The connection was lost. A write may have taken effect.
     #[error("{0}")]
     ConnectionLost(String),
-    /// The response did not start, or stalled, within the timeout.
+    /// The timeout expired while the client was waiting for the response headers or for the next part of the body.
     #[error("no response from the server within {0:?}")]
     Timeout(Duration),
     /// The user pressed Ctrl-C.
@@ -530,8 +535,8 @@ impl ClientError {
     }
 }
 
-/// Unwraps a `ClientError` that [`StreamedResponse`] wrapped in an `io::Error` in order to implement `Read`. Any other
-/// I/O error is assumed to come from writing the output.
+/// Extracts the `ClientError` from an `io::Error` that was returned by the `Read` implementation of
+/// [`StreamedResponse`]. Any other I/O error is assumed to come from writing the output.
 impl From<io::Error> for ClientError {
     fn from(error: io::Error) -> ClientError {
         match error.downcast::<ClientError>() {
@@ -544,7 +549,7 @@ impl From<io::Error> for ClientError {
 /// The failover list: `HOST:PORT` of the nodes that the user configured, and of the nodes discovered from the cluster.
 #[derive(Debug)]
 struct HostList {
-    /// Number of configured hosts. These are never removed.
+    /// Number of hosts that the user configured. These hosts are never removed from the list.
     configured_count: usize,
     /// The configured hosts, followed by the discovered hosts. Never empty.
     all: RefCell<Vec<String>>,
@@ -553,7 +558,7 @@ struct HostList {
 }
 
 impl HostList {
-    /// Creates a list of configured hosts, starting at the first one.
+    /// Creates a list of the `configured` hosts. The first host becomes the current host.
     fn new(configured: Vec<String>) -> HostList {
         HostList {
             configured_count: configured.len(),
@@ -575,8 +580,8 @@ impl HostList {
         self.current.set((self.current.get() + 1) % self.count());
     }
 
-    /// Replaces the discovered hosts with `members`, but always keeps the current host. Other nodes that left the
-    /// cluster are removed, because another cluster may reuse their addresses.
+    /// Replaces the discovered hosts with `members`, but always keeps the current host. Any other discovered host that
+    /// has left the cluster is removed, because a different cluster may reuse its address.
     fn set_discovered(&self, members: Vec<String>) {
         let current = self.current();
         let mut all = self.all.borrow_mut();

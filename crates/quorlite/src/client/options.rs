@@ -1,7 +1,8 @@
-//! Connection options shared by all subcommands: node addresses, credentials, TLS and proxies.
+//! Connection options shared by the subcommands that connect to a cluster: node addresses, credentials, TLS and
+//! proxies.
 //!
-//! They come from flags, from `RQLITE_HOST`, `QUORLITE_USER` and `QUORLITE_PASSWORD`, and from the standard proxy
-//! variables.
+//! The options come from command-line flags, from the environment variables `RQLITE_HOST`, `QUORLITE_USER` and
+//! `QUORLITE_PASSWORD`, and from the standard proxy variables such as `HTTPS_PROXY`.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -69,7 +70,7 @@ pub const CLIENT_KEY_FLAG: CliFlag = flag(
     Some("FILE"),
     "path to the client's private key",
 );
-/// Flag for the user, with or without the password.
+/// Flag for the user name, optionally followed by the password.
 pub const USER_FLAG: CliFlag = flag(
     "user",
     Some('u'),
@@ -224,7 +225,8 @@ impl Endpoints {
         Ok(endpoints)
     }
 
-    /// Appends a comma-separated list of failover hosts. `port` is the default for hosts without a port.
+    /// Appends the failover hosts in the comma-separated list `hosts`, skipping duplicates. `port` is used for any host
+    /// that does not specify a port.
     pub fn add_hosts(&mut self, hosts: &str, port: u16) {
         let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty());
         for host in hosts {
@@ -271,7 +273,7 @@ const KEEPALIVE_RETRIES: u32 = 3;
 /// TLS settings: the trusted certificate authorities and the client certificate.
 #[derive(Debug, Default)]
 pub struct ClientTlsOptions {
-    /// Skip verification of the server's certificate.
+    /// Whether to skip verification of the server's certificate.
     pub is_insecure: bool,
     /// CA bundle to trust instead of the system's root certificates.
     pub ca_cert: Option<PathBuf>,
@@ -301,8 +303,8 @@ impl ClientTlsOptions {
         let mut builder = reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .tcp_nodelay(true)
-            // Bulk transfers have no timeout. Without keepalive, a transfer from a machine that lost power would hang
-            // forever.
+            // Bulk transfers have no timeout. Without TCP keepalive, a download would hang forever if the server's
+            // machine lost power.
             .tcp_keepalive(KEEPALIVE_INTERVAL)
             .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
             .tcp_keepalive_retries(KEEPALIVE_RETRIES)
@@ -380,12 +382,14 @@ fn env_var_any_case(name: &str) -> Option<String> {
 /// Returns the user name and password for HTTP Basic authentication, if a user is configured.
 ///
 /// The name comes from `--user`, or else from `QUORLITE_USER`. The password comes from the first of these that is
-/// available: `NAME:PASSWORD`, `--password-file`, `QUORLITE_PASSWORD`, or a terminal prompt. Only a password on the
-/// command line is visible to other users in `ps`.
+/// available: a user given as `NAME:PASSWORD`, `--password-file`, `QUORLITE_PASSWORD`, or a terminal prompt. Only a
+/// password on the command line is visible to other users in `ps`.
 ///
 /// # Errors
 ///
-/// [`Error::Usage`] if the password is missing or given twice.
+/// Returns [`Error::Usage`] if the password is missing, cannot be read, or is given both as `NAME:PASSWORD` and with
+/// `--password-file`. It is also an error if `--user` contains more than one colon, or if `--password-file` is given
+/// without a user.
 pub fn resolve_credentials(arguments: &CliArgs) -> Result<Option<(String, String)>, Error> {
     let sources = CredentialSources {
         user: arguments.value("user").map(str::to_owned),
@@ -435,7 +439,7 @@ impl CredentialSources {
         if let Some(path) = &self.file {
             let text = std::fs::read_to_string(path)
                 .map_err(|error| Error::Usage(format!("--password-file {path}: {error}")))?;
-            // Editors and `echo` append a newline.
+            // Remove the trailing newline that editors and `echo` add to a file.
             return Ok(Some((name, text.trim_end_matches(['\r', '\n']).to_owned())));
         }
         if let Some(password) = password.or(self.environment_password) {

@@ -51,7 +51,8 @@ impl Upload {
         }
     }
 
-    /// Creates a body that streams the file at `path`, followed by `suffix`. `counter` tracks the bytes read.
+    /// Creates a body that streams the file at `path`, followed by `suffix`. The number of bytes read from the file is
+    /// reported to `counter`.
     pub fn file(
         path: &Path,
         content_type: &'static str,
@@ -126,7 +127,7 @@ impl ProgressUnit {
     }
 }
 
-/// The progress of an operation, shared between the working thread and the [`ProgressBar`].
+/// The progress of an operation, shared between the thread that performs the operation and the [`ProgressBar`].
 #[derive(Debug)]
 pub struct ProgressCounter {
     done: AtomicU64,
@@ -154,7 +155,9 @@ impl ProgressCounter {
         self.done.store(0, Ordering::Relaxed);
     }
 
-    /// Formats the progress line, which shows the amount processed, the speed and the estimated remaining time.
+    /// Formats the progress line. Depending on whether the total is known and has been reached, the line shows the
+    /// amount or percentage processed, the speed and the estimated remaining time, or reports that the client is
+    /// waiting for the server.
     fn format_line(&self, started: Instant) -> String {
         let done = self.done.load(Ordering::Relaxed);
         let seconds = started.elapsed().as_secs_f64().max(0.001);

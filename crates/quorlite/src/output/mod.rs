@@ -107,8 +107,8 @@ impl OutputMode {
     }
 }
 
-/// Returns a renderer for writing files. In CSV and TSV, NULL becomes an empty cell, which `.import` reads back as
-/// NULL.
+/// Returns a renderer for output that is written to a file. In CSV and TSV, NULL is written as an empty cell, which the
+/// `.import` command reads back as NULL.
 pub fn create_file_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
     match mode {
         OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "")),
@@ -204,7 +204,7 @@ impl Renderer for DelimitedRenderer {
     }
 }
 
-/// Column names encoded as JSON strings, each with its column index.
+/// The column names encoded as JSON strings, each paired with the index of its column.
 type JsonKeys = Vec<(String, usize)>;
 
 fn json_keys(summary: &ResultSummary) -> JsonKeys {
@@ -214,8 +214,8 @@ fn json_keys(summary: &ResultSummary) -> JsonKeys {
         .collect()
 }
 
-/// Writes a JSON array of objects, indented by two spaces, with sorted keys. For duplicate column names, the last value
-/// wins.
+/// Writes a JSON array of objects, indented by two spaces, with sorted keys. If several columns have the same name,
+/// only the value of the last one is written.
 #[derive(Default)]
 struct JsonArrayRenderer {
     keys: JsonKeys,
@@ -325,7 +325,8 @@ impl SqlLiteralRenderer {
         }
     }
 
-    /// Creates a renderer that writes only the literals.
+    /// Creates a renderer that writes each row as comma-separated SQL literals, without an `INSERT` statement around
+    /// them.
     fn for_quote_mode() -> SqlLiteralRenderer {
         SqlLiteralRenderer {
             prefix: String::new(),
@@ -349,8 +350,9 @@ impl Renderer for SqlLiteralRenderer {
     }
 }
 
-/// Maximum time that [`Pager`] buffers output. The next write after this time starts the pager program, so that the
-/// user sees the first rows while the rest are still arriving.
+/// How long [`Pager`] buffers output before it starts the pager program, even if the screen is not full yet. The time
+/// is checked only on a write. The limit lets the user see the first rows of a slow query while the rest are still
+/// arriving.
 const BUFFER_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Buffers up to one screen of output, and starts a pager if there is more. Writes fail with a broken pipe after the
@@ -377,7 +379,8 @@ impl Pager {
         }
     }
 
-    /// Starts `$PAGER`, or `less` by default. If that fails, output goes directly to stdout.
+    /// Starts `$PAGER`, or `less` by default, through `sh`, and sends it the buffered output. If `sh` cannot be
+    /// started, output goes directly to stdout.
     fn spawn_pager_program(&mut self) -> io::Result<()> {
         let line = std::env::var("PAGER").ok().filter(|pager| !pager.trim().is_empty());
         let line = line.unwrap_or_else(|| "less -RSFX".to_owned());

@@ -14,12 +14,13 @@ use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 use crate::output::{LineRenderer, Renderer, TerminalSize};
 use crate::results::{CellValue, ResultSummary};
 
-/// Maximum number of rows to buffer on a terminal.
+/// Maximum number of rows to buffer before fixing the column widths, when writing to a terminal.
 const BUFFER_ROWS_MAX: usize = 1_000;
-/// Maximum time to buffer rows on a terminal, where a user is waiting.
+/// How long to buffer rows before fixing the column widths, when writing to a terminal. The time is short because a
+/// user is waiting for the output.
 const BUFFER_TIME_MAX: Duration = Duration::from_millis(500);
-/// Maximum number of bytes to buffer when writing to a pipe or file. The column widths are then fixed, so a wider cell
-/// in a later row overflows its column.
+/// Maximum number of bytes to buffer when writing to a pipe or file. Once this limit is reached, the column widths are
+/// fixed, and a wider cell in a later row overflows its column.
 const BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// If a table fits the terminal only by truncating a column to less than this width, `auto` mode prints one `name =
 /// value` line per cell instead.
@@ -250,7 +251,8 @@ fn format_row(style: BorderStyle, screen: Option<TerminalSize>, widths: &[usize]
     text
 }
 
-/// Shrinks the widest columns until the total fits into `available`. No column shrinks to zero.
+/// Shrinks the widest columns until the sum of `widths` is at most `available`. No column shrinks below a width of 1,
+/// even if the sum is then still too large.
 fn shrink_to_fit(widths: &mut [usize], available: usize) {
     let mut width_max = widths.iter().copied().max().unwrap_or(0);
     while width_max > 1 && widths.iter().map(|width| *width.min(&width_max)).sum::<usize>() > available {
@@ -268,7 +270,7 @@ pub const GRAY: &str = "\x1b[90m";
 /// Color of errors.
 pub const RED: &str = "\x1b[31m";
 
-/// Wraps `text` in the ANSI escape sequence `color`.
+/// Returns `text` preceded by the ANSI escape sequence `color` and followed by the sequence that resets the color.
 pub fn colorize(text: &str, color: &str) -> String {
     format!("{color}{text}\x1b[0m")
 }

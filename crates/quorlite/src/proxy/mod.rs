@@ -1,9 +1,10 @@
-//! `quorlite proxy` gives an application a single address that keeps working when any node fails.
+//! `quorlite proxy` gives an application a single address that keeps working when any one node of a fault-tolerant
+//! cluster fails.
 //!
-//! The proxy forwards each HTTP request to one node, and retries it on another node if that attempt fails. For example,
-//! suppose that the leader crashes after committing an INSERT but before responding. Because the proxy attached an
-//! idempotency key to the request, it can resend the request to the next node, which returns the stored result instead
-//! of inserting the row twice.
+//! The proxy forwards each HTTP request to one node. If that attempt fails and a retry is safe, the proxy retries the
+//! request on another node. For example, suppose that the leader crashes after committing an INSERT but before
+//! responding. Because the proxy attached an idempotency key to the request, it can resend the request to the next
+//! node, which returns the stored result instead of inserting the row twice.
 //!
 //! ```text
 //!  client ──► Listener ──► Forwarder ──► current node of the NodePool ──► response ──► client
@@ -11,13 +12,13 @@
 //!                              └──────── retry ◄───────┘
 //! ```
 //!
-//! A retry goes to the next node and uses the same idempotency key. It is triggered by a missing response, by HTTP
-//! status 503, or by the error codes `not_appended` and `outcome_unknown`.
+//! A retry goes to the next node and uses the same idempotency key. It is triggered when no complete response arrives,
+//! or when a `/db/` endpoint responds with HTTP status 503 or with the error code `not_appended` or `outcome_unknown`.
 //!
 //! Invariants:
 //!
-//! * A write that may have been applied is retried only with an idempotency key, and only on nodes that support keys
-//!   (D9).
+//! * A write that may have been applied is retried only with an idempotency key (invariant D9). The proxy adds its own
+//!   key only if the nodes support keys. If the client supplied a key, the proxy relies on that key.
 //! * Once the client has received part of a response, the request is never retried.
 
 mod nodes;
@@ -101,7 +102,8 @@ const DEFAULT_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// # Errors
 ///
-/// [`Error::Usage`], an invalid certificate, or a failure to bind the listen address.
+/// Fails if the command line is invalid ([`Error::Usage`]), if a certificate is invalid, or if the listen address
+/// cannot be bound.
 pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
     let arguments = CliArgs::parse(FLAGS, args)?;
     arguments.reject_duplicates()?;
@@ -173,7 +175,8 @@ const REQUEST_BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// released.
 const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Number of response bytes to buffer before forwarding a response to the client. Buffering lets the proxy detect
-/// truncated responses and retryable errors while it can still retry. Every error response fits into this buffer.
+/// truncated responses and retryable errors while it can still retry. The response to a request that failed as a whole
+/// fits into this buffer.
 const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// Delay before the first retry. It doubles with each retry, up to [`RETRY_BACKOFF_MAX`].
 const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(5);
@@ -183,7 +186,7 @@ const INVALID_HOST_MESSAGE: &str = "invalid Host header; connect to this proxy a
 const OUTCOME_UNKNOWN_MESSAGE: &str =
     "timed out waiting for a response: the request may or may not have taken effect\n";
 
-/// Forwards each request, failing over between nodes until it has a response for the client.
+/// Forwards each request to a node, and fails over to other nodes until a response can be returned to the client.
 struct Forwarder {
     http: reqwest::Client,
     nodes: Arc<NodePool>,
@@ -191,8 +194,8 @@ struct Forwarder {
     is_loopback: bool,
     /// One permit per available byte of [`TOTAL_BUFFER_BYTES_MAX`].
     buffer_budget: Arc<Semaphore>,
-    /// A random prefix that is generated at startup. Appending `key_counter` yields an idempotency key that is unique
-    /// across processes.
+    /// A random prefix that is generated at startup. Each idempotency key consists of this prefix and the next value of
+    /// `key_counter`, which makes keys unique across proxy processes.
     key_prefix: String,
     key_counter: AtomicU64,
 }
@@ -272,9 +275,9 @@ impl Forwarder {
         let mut retry_policy = RetryPolicy::for_request(&head);
         let mut headers = upstream_headers(&head.headers);
         if retry_policy == RetryPolicy::WithIdempotencyKey && !headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
-            // Send a recent log index along with the key. If keys from that point in the log may already have been
-            // evicted, the node rejects the retry instead of running the write twice. Nodes that report no log index
-            // may not support idempotency keys at all, so no key is added in that case.
+            // Send a recent log index along with the key. If keys that were stored after that index may already have
+            // been evicted, the node rejects the retry instead of possibly running the write twice. If no recent log
+            // index is known, the nodes may not support idempotency keys at all, so no key is added.
             match self.nodes.recent_log_index() {
                 Some(index) => {
                     let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
@@ -289,7 +292,7 @@ impl Forwarder {
         let is_buffered = length.is_none_or(|length| length <= REQUEST_BUFFER_BYTES_MAX);
         let (body, permit) = if is_buffered {
             let reserved = u32::try_from(length.unwrap_or(REQUEST_BUFFER_BYTES_MAX)).unwrap_or(u32::MAX);
-            // This fails only if the semaphore is closed, which never happens.
+            // Acquiring the permits fails only if the semaphore is closed, which never happens.
             let mut permit = Arc::clone(&self.buffer_budget).acquire_many_owned(reserved).await.ok();
             let body = BufferedBody::read(body, REQUEST_BUFFER_BYTES_MAX).await?;
             let buffered = body.bytes().map_or(0, |bytes| bytes.len());
@@ -355,9 +358,9 @@ type ProxyResponse = Response<BufferedBody<reqwest::Body>>;
 enum AttemptOutcome {
     /// The response should be returned to the client.
     Final(ProxyResponse),
-    /// The request had no effect. Contains the response to return if it is not retried.
+    /// The request had no effect. Contains the response to return to the client if the request is not retried.
     NoEffect(ProxyResponse),
-    /// The request may have taken effect. Contains the response to return if it is not retried.
+    /// The request may have taken effect. Contains the response to return to the client if the request is not retried.
     Unknown(ProxyResponse),
 }
 
@@ -369,7 +372,8 @@ struct PendingRequest {
     retry_policy: RetryPolicy,
     /// Set once a streamed body has been sent, after which the request cannot be retried.
     is_body_consumed: bool,
-    /// Reserves the body's size in [`Forwarder::buffer_budget`].
+    /// The part of [`Forwarder::buffer_budget`] that is reserved for the buffered body. It is released when the request
+    /// is dropped.
     _permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -405,8 +409,8 @@ fn parse_error_code(body: &[u8]) -> Option<String> {
     failure.map(|failure| failure.code)
 }
 
-/// Classifies a transport error. A failed connect means that the request was never sent. After any other error, the
-/// outcome is unknown.
+/// Classifies a transport error. If the connection could not be established, the request was never sent and had no
+/// effect. After any other error, the outcome is unknown.
 fn classify_error(node: &str, error: &reqwest::Error) -> AttemptOutcome {
     if error.is_connect() {
         let mut response = text_response(
@@ -432,7 +436,7 @@ fn text_response(status: StatusCode, message: &str) -> ProxyResponse {
 /// forwarded.
 struct BufferedBody<B> {
     head: Bytes,
-    /// The unread remainder, or `None` if the whole body is in `head`.
+    /// The part of the body that has not been read yet, or `None` if the whole body is in `head`.
     rest: Option<B>,
 }
 
@@ -547,7 +551,7 @@ impl fmt::Display for ListenAddress {
 
 enum Listener {
     Tcp(TcpListener),
-    /// The socket file is deleted on shutdown.
+    /// A Unix socket listener and the path of its socket file, which is deleted on shutdown.
     Unix(UnixListener, PathBuf),
 }
 
@@ -662,11 +666,11 @@ static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-si
 /// When a request can safely be retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RetryPolicy {
-    /// Always, because the request does not change anything.
+    /// A retry is always safe, because the request does not change any data.
     Always,
-    /// Always, provided that the request has an idempotency key, which prevents the write from being applied twice.
+    /// A retry is safe if the request has an idempotency key, which prevents the write from being applied twice.
     WithIdempotencyKey,
-    /// Only if the earlier attempts definitely had no effect.
+    /// A retry is safe only if all earlier attempts definitely had no effect.
     IfNoEffect,
 }
 
@@ -710,7 +714,8 @@ fn remove_hop_by_hop_headers(headers: &mut HeaderMap) {
     headers.remove("keep-alive");
 }
 
-/// Returns the headers to send to the node, without those specific to the client's connection.
+/// Returns the client's headers to send to the node, excluding the headers that apply only to the connection between
+/// the client and the proxy.
 fn upstream_headers(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     remove_hop_by_hop_headers(&mut headers);

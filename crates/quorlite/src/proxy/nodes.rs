@@ -1,7 +1,7 @@
-//! Checks the health of every node once per second, and selects the node that receives requests.
+//! Checks the health of every node about once per second, and selects the node that receives the proxy's requests.
 //!
 //! Nodes given on the command line always stay in the pool. Other nodes are discovered from the cluster's membership,
-//! and removed when they leave the cluster, because another cluster may reuse their address. A node that is merely
+//! and removed when they leave the cluster, because another cluster may reuse their addresses. A node that is merely
 //! reported as unreachable stays in the pool, because the reporting node may itself be partitioned.
 
 use std::collections::HashMap;
@@ -22,15 +22,15 @@ mod tests;
 
 /// Connect timeout. When it expires, the proxy tries the next node.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Health check timeout. When it expires, the node is marked unresponsive and its in-flight requests are treated as
-/// lost.
+/// Health check timeout. When it expires, the node is marked unresponsive. If another node is ready, the proxy then
+/// stops waiting for the unresponsive node's in-flight requests and treats their outcome as unknown.
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay between two rounds of health checks.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between two refreshes of the cluster membership.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum age of the log index that the proxy sends with each new idempotency key. The index must be recent, because a
-/// node rejects a retry if the keys that were stored at that index may already have been evicted.
+/// node rejects a retry if keys that were stored after that index may already have been evicted.
 const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
 const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
@@ -54,7 +54,7 @@ struct Node {
 
 /// The nodes and their health.
 struct PoolState {
-    /// Never empty.
+    /// All nodes in the pool. The list is never empty.
     nodes: Vec<Node>,
     /// The URLs of the cluster's voters, by node ID.
     voter_urls: HashMap<String, String>,
@@ -63,7 +63,7 @@ struct PoolState {
     /// A log index that the cluster has reached, and when it was fetched. The proxy sends this index with each
     /// idempotency key.
     log_index: Option<(u64, Instant)>,
-    /// True once every node has been checked.
+    /// True once the first round of health checks and discovery has finished.
     is_initialized: bool,
 }
 
@@ -71,7 +71,8 @@ struct PoolState {
 pub struct NodePool {
     http: reqwest::Client,
     user: Option<(String, String)>,
-    /// `https://` or `http://`. URLs with a different scheme are never used.
+    /// The URL scheme for all nodes: `https://` or `http://`. A discovered node whose URL has a different scheme is
+    /// ignored.
     scheme: String,
     configured: Vec<String>,
     state: watch::Sender<PoolState>,
@@ -125,13 +126,13 @@ impl NodePool {
             let is_unresponsive = |node: &Node| node.url == url && node.health == Health::Unresponsive;
             state.nodes.iter().any(is_unresponsive) && state.nodes.iter().any(|node| node.health == Health::Ready)
         };
-        // This cannot fail, because `self` owns the sender.
+        // `wait_for` fails only if the channel's sender is dropped, which cannot happen because `self` owns the sender.
         let _ = self.state.subscribe().wait_for(should_fail_over).await;
     }
 
     /// Waits until [`Self::monitor_nodes`] has checked every node once.
     pub async fn wait_until_initialized(&self) {
-        // This cannot fail, because `self` owns the sender.
+        // `wait_for` fails only if the channel's sender is dropped, which cannot happen because `self` owns the sender.
         let _ = self.state.subscribe().wait_for(|state| state.is_initialized).await;
     }
 
@@ -196,8 +197,9 @@ impl NodePool {
                 status if status.is_success() => parse_members(&response.bytes().await.ok()?).ok(),
                 // The node may still be starting, so this response reveals nothing about the cluster.
                 status if status.is_server_error() => None,
-                // The user is not authorized to list the members. Continue with only the configured nodes. Without a
-                // log index, writes whose outcome is unknown are not retried.
+                // The request was rejected, typically because the user is not authorized to list the members. Continue
+                // with only the configured nodes. The proxy then has no log index and adds no idempotency keys, so a
+                // write whose outcome is unknown is retried only if the client supplied a key.
                 _ => Some(Vec::new()),
             }
         };
@@ -300,7 +302,7 @@ impl PoolState {
         let mut before = std::mem::take(&mut self.voter_urls);
         let mut urls = Vec::new();
         for member in members.into_iter().filter(|member| member.voter) {
-            // An unreachable member is listed without a URL, so keep the one from the previous refresh.
+            // An unreachable member is listed without a URL, so keep its URL from the previous refresh.
             let url = Some(member.api_addr).filter(|url| !url.is_empty());
             if let Some(url) = url.or_else(|| before.remove(&member.id)) {
                 urls.push(url.clone());

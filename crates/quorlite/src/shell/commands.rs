@@ -100,7 +100,8 @@ pub fn find_command(line: &str) -> Option<(&'static DotCommand, &str)> {
     Some((command, argument.trim()))
 }
 
-/// Strips trailing semicolons. Dot commands do not need one, but users often type it.
+/// Strips surrounding whitespace and trailing semicolons from `line`. Dot commands do not need a semicolon, but users
+/// often type one.
 pub fn strip_semicolon(line: &str) -> &str {
     line.trim().trim_end_matches(';').trim_end()
 }
@@ -111,7 +112,7 @@ pub fn is_command(line: &str) -> bool {
     line.starts_with(['.', '\\']) || find_command(line).is_some() || other_shell_command_hint(line).is_some()
 }
 
-/// Returns the hint for a command from another shell.
+/// If `line` starts with one of the [`OTHER_SHELL_COMMANDS`], returns the hint for that command.
 fn other_shell_command_hint(line: &str) -> Option<&'static str> {
     let word = line.split_whitespace().next()?;
     let found = OTHER_SHELL_COMMANDS
@@ -159,7 +160,8 @@ pub fn split_first_word(text: &str) -> (String, &str) {
 }
 
 /// Parses the whole argument as a file path. Unescaped spaces are part of the path, for compatibility with scripts
-/// written for rqlite's shell. If `argument` is empty, the error is "please specify {what}".
+/// written for rqlite's shell. However, if `argument` starts with a quote or contains a backslash, the path is its
+/// first word, as parsed by [`split_first_word`]. If `argument` is empty, the error is "please specify {what}".
 pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
     let argument = require_argument(argument, what)?;
     let is_quoted = argument.starts_with(['"', '\'']) || argument.contains('\\');
@@ -170,8 +172,9 @@ pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
     })
 }
 
-/// Calls `write` with a temporary path next to `path`, and then renames that file to `path`. If the write fails, the
-/// old file is preserved.
+/// Calls `write` with a temporary path next to `path`, and then renames the temporary file to `path`. If `write` fails,
+/// any existing file at `path` is preserved. If `path` exists but is not a regular file, it is passed to `write`
+/// directly.
 pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
     // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
     if path.exists() && !path.is_file() {
@@ -434,8 +437,8 @@ fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError>
     )
 }
 
-/// Prints the schema definitions that match the SQL `condition`. A terminal shows them as SQL that can be copied. Any
-/// other output receives a normal result table.
+/// Prints the schema definitions that match the SQL `condition`. On a terminal, they are printed as SQL statements that
+/// can be copied. Otherwise, they are printed as a normal result table.
 fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<(), ClientError> {
     let query = format!("SELECT sql FROM sqlite_master WHERE {condition} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid");
     if session.terminal_size().is_none() {
@@ -552,7 +555,8 @@ fn watch_with_live_query(session: &mut Session, query: &str) -> Result<(), Clien
         match wait_for_result_change(session, query, shown.as_ref()) {
             Ok(result) => shown = Some(result),
             Err(ClientError::Interrupted) => return Err(ClientError::Interrupted),
-            // Fall back to polling. rqlite does not support live queries, and not every query can be subscribed to.
+            // The first subscription failed, so fall back to polling. This is needed because rqlite does not support
+            // live queries, and Quorlite does not support them for every query.
             Err(_) if shown.is_none() => return watch_by_polling(session, query, WATCH_POLL_INTERVAL),
             Err(error @ (ClientError::Request(_) | ClientError::Unauthorized)) => return Err(error),
             // The node is unreachable. The next request reconnects or fails over.
@@ -602,7 +606,7 @@ fn show_watched_result(session: &mut Session, query: &str, when: &str) -> Result
     if session.terminal_size().is_some() {
         session.print(&format!("\x1b[2J\x1b[H{when}, until Ctrl-C: {query}\n"))?;
     }
-    // If the statement turns out to be a write, /db/query rejects it.
+    // Use `/db/query`, which rejects writes, so that a write that looks like a query is never repeated.
     statement::send_and_print(session, "db/query", &StatementBatch::new(&[query])).map(drop)
 }
 
@@ -642,7 +646,7 @@ fn show_help(session: &mut Session, _argument: &str) -> Result<(), ClientError> 
 }
 
 fn exit_shell(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    // Scripts written for sqlite3 signal failure with `.exit 1`.
+    // Scripts written for the `sqlite3` shell signal failure with `.exit 1`, so count a nonzero argument as an error.
     if !matches!(argument, "" | "0") {
         session.record_error();
     }
@@ -720,7 +724,8 @@ fn configure_forcewrites(session: &mut Session, argument: &str) -> Result<(), Cl
     configure_bool_setting(session, argument, |session| &mut session.settings.forcewrites)
 }
 
-/// Shows or sets a boolean setting.
+/// Prints the boolean setting that `setting` selects if `argument` is empty. Otherwise, changes the setting to `on` or
+/// `off`.
 fn configure_bool_setting(
     session: &mut Session,
     argument: &str,

@@ -1,5 +1,5 @@
-//! `.doctor` and the `.nodes` table. Fetches the status of every node, compares the nodes, and prints each problem with
-//! a suggested fix.
+//! Implements the `.doctor` command and the table that `.nodes` prints. `.doctor` fetches the status of every node,
+//! compares the nodes, and prints each problem with a suggested fix.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -18,8 +18,8 @@ const LAG_ENTRIES_MAX: u64 = 10_000;
 /// A node's free disk space is reported as low when it is less than this multiple of the node's write threshold (the
 /// amount of free space below which the node rejects writes).
 const LOW_DISK_WRITE_THRESHOLD_MULTIPLE: u64 = 16;
-/// Number of attempts to fetch content hashes at the same log index on all nodes. Hashes at different indexes are not
-/// comparable.
+/// Maximum number of attempts to fetch content hashes at the same log index on all nodes. Hashes at different indexes
+/// are not comparable.
 const HASH_FETCH_ATTEMPTS_MAX: usize = 5;
 
 /// The status that a node reports.
@@ -54,7 +54,8 @@ pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<()
     fetch_hashes(&session.client, &mut nodes);
     print_node_table(session, &nodes)?;
     let mut findings = diagnose_cluster(&nodes);
-    // Ignore errors. This query fails if there is no leader, and `diagnose_cluster` has already reported that problem.
+    // Also report tables left behind by an unfinished `.import`. Ignore errors from this query: it fails if there is no
+    // leader, and `diagnose_cluster` has already reported that problem.
     findings.extend(
         import::fetch_staging_tables(session)
             .unwrap_or_default()
@@ -167,7 +168,8 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
     Ok(())
 }
 
-/// Estimates a node's clock offset, assuming that the node reads its clock halfway through the request.
+/// Estimates how many milliseconds a node's clock is ahead of the local clock, assuming that the node reads its clock
+/// halfway through the request. Returns `None` if the request fails.
 fn measure_clock_offset(client: &ApiClient, url: &str) -> Option<f64> {
     let now = || {
         SystemTime::now()
@@ -183,9 +185,9 @@ fn measure_clock_offset(client: &ApiClient, url: &str) -> Option<f64> {
     Some((response["results"][0]["values"][0][0].as_f64()? - middle) * 1e3)
 }
 
-/// Fetches each node's content hash. Every write changes the hash, so hashes are comparable only at the same log index.
-/// This function retries until all nodes report the same index, and clears the hashes if that does not happen within
-/// [`HASH_FETCH_ATTEMPTS_MAX`] attempts.
+/// Fetches each node's content hash. Any write can change the hash, so hashes are comparable only at the same log
+/// index. This function retries until all nodes report the same index, and clears the hashes if that does not happen
+/// within [`HASH_FETCH_ATTEMPTS_MAX`] attempts.
 fn fetch_hashes(client: &ApiClient, nodes: &mut [NodeStatus]) {
     for _ in 0..HASH_FETCH_ATTEMPTS_MAX {
         for node in nodes.iter_mut().filter(|node| node.error.is_none()) {
@@ -270,7 +272,8 @@ fn check_disk_space(node: &NodeStatus) -> Option<String> {
     })
 }
 
-/// Returns a warning if the failure of one more voter would make the cluster lose its quorum.
+/// Returns a warning if the cluster has at least three voters and the failure of one more voter would make it lose its
+/// quorum.
 fn check_fault_tolerance(nodes: &[NodeStatus]) -> Option<String> {
     let voters = nodes.iter().filter(|node| node.is_voter).count();
     let running = nodes

@@ -51,7 +51,8 @@ pub fn run_with_line_editor(session: &mut Session) -> Result<(), ClientError> {
     for entry in load_history() {
         let _ = editor.add_history_entry(entry);
     }
-    // While the editor is not reading, Ctrl-C raises SIGINT, which must not terminate the shell.
+    // While the line editor is reading input, it handles Ctrl-C itself. At all other times, Ctrl-C raises SIGINT, which
+    // must not terminate the shell.
     session.client.catch_interrupts();
     let mut pending = PendingInput::default();
     while !session.should_exit {
@@ -153,7 +154,8 @@ impl Completer for Completions {
 /// Keywords that are followed by a table name.
 const TABLE_KEYWORDS: &[&str] = &["FROM", "JOIN", "INTO", "UPDATE", "TABLE"];
 
-/// Creates a completion candidate that is listed and inserted as the same `text`.
+/// Creates a completion candidate that uses `text` both as its label in the list of candidates and as the text to
+/// insert.
 fn make_candidate(text: String) -> Pair {
     Pair {
         display: text.clone(),
@@ -304,7 +306,7 @@ fn highlight_line(line: &str) -> String {
     colored.collect()
 }
 
-/// Default number of entries in the history file. `RQLITE_HISTFILESIZE` overrides it.
+/// Default maximum number of entries in the history file. The environment variable `RQLITE_HISTFILESIZE` overrides it.
 const HISTORY_FILE_ENTRIES_DEFAULT: usize = 100;
 
 /// Reads the entries of earlier sessions from `~/.rqlite_history`.
@@ -312,7 +314,7 @@ fn load_history() -> Vec<String> {
     let Some((path, _)) = history_file_settings() else {
         return Vec::new();
     };
-    // The file does not exist before the first session.
+    // Ignore read errors, because the file does not exist until the first session has ended.
     let text = std::fs::read(path).unwrap_or_default();
     parse_history(&String::from_utf8_lossy(&text))
 }
@@ -449,7 +451,7 @@ impl SchemaNames {
         self.0.iter().map(|(table, _)| table.as_str())
     }
 
-    /// Returns the columns of one table.
+    /// Returns the column names of `table`, or no names if the table is unknown.
     pub fn columns(&self, table: &str) -> impl Iterator<Item = &str> {
         let found = self.0.iter().find(|(name, _)| name.eq_ignore_ascii_case(table));
         found
@@ -491,7 +493,7 @@ impl SchemaCache {
     }
 
     /// Returns the cached table and column names, and fetches them first if the cache is empty or has expired. The
-    /// result is empty if the server does not respond within a second.
+    /// result is empty if the query fails or the server does not respond within a second.
     pub fn load_names(&self) -> Rc<SchemaNames> {
         if let Some((fetched_at, names)) = &*self.cached.borrow()
             && fetched_at.elapsed() < SCHEMA_CACHE_TTL

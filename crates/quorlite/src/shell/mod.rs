@@ -43,9 +43,9 @@ mod tests;
 /// The name that the program was invoked as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProgramName {
-    /// `quorlite`
+    /// Invoked as `quorlite`, or under any other name except `rqlite`.
     Quorlite,
-    /// `rqlite`, which enables compatibility with rqlite's shell.
+    /// Invoked as `rqlite`, which enables compatibility with rqlite's shell.
     Rqlite,
 }
 
@@ -82,7 +82,7 @@ fn run(name: ProgramName, options: Options) -> ExitCode {
     };
     match run_session(name, source, options) {
         Ok(has_failed) => exit_code(has_failed),
-        // rqlite's shell prints errors to stdout and exits with 0.
+        // For compatibility with rqlite's shell, print the error to stdout and exit with code 0.
         Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {
             let _ = writeln!(io::stdout(), "ERR! {error}");
             ExitCode::SUCCESS
@@ -225,7 +225,7 @@ struct Options {
     client: client::ClientSettings,
     /// The output mode, if a flag sets one.
     mode: Option<OutputMode>,
-    /// Statements to run instead of reading input.
+    /// The statements and dot commands given with `-e`. If there are any, the shell runs them instead of reading stdin.
     statements: Vec<String>,
     positional: Vec<String>,
 }
@@ -290,15 +290,15 @@ pub const CONSISTENCY_LEVELS: &[&str] = &["none", "weak", "linearizable", "stron
 pub struct ShellSettings {
     /// Output format.
     pub mode: OutputMode,
-    /// One of [`CONSISTENCY_LEVELS`].
+    /// The read consistency level, which is one of [`CONSISTENCY_LEVELS`].
     pub consistency: &'static str,
-    /// Show how long statements take.
+    /// Whether to show how long statements take.
     pub timer: bool,
-    /// Show the rowid of the last inserted row after each write.
+    /// Whether to show the rowid of the last inserted row after each write.
     pub changes: bool,
-    /// Show BLOBs as arrays of numbers.
+    /// Whether to show BLOBs as arrays of numbers.
     pub blobarray: bool,
-    /// Send all statements, including queries, to `/db/execute`.
+    /// Whether to send all statements, including queries, to `/db/execute`.
     pub forcewrites: bool,
 }
 
@@ -311,7 +311,7 @@ enum Output {
 /// Where the shell reads statements from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InputSource {
-    /// A user types them in a terminal.
+    /// A user types the statements in a terminal.
     Terminal,
     /// "Line mode": input that is piped to the shell when the shell is invoked as `rqlite`. For compatibility with
     /// rqlite's shell, each line is one statement, and the output format matches rqlite's.
@@ -466,7 +466,8 @@ impl Session {
             false => "db/request",
         };
         let result = statement::send_and_print(self, path, batch);
-        // Read-only users are not authorized to use /db/request, even for queries.
+        // A read-only user is not authorized to use `/db/request`, even for queries, so retry the query with
+        // `/db/query`.
         if is_read && !self.is_read_only_user && matches!(result, Err(ClientError::Unauthorized)) {
             let result = statement::send_and_print(self, "db/query", batch);
             self.is_read_only_user = result.is_ok();
@@ -487,7 +488,8 @@ impl Session {
         result
     }
 
-    /// Returns the URL parameters for every request that returns rows.
+    /// Returns the URL parameters that are common to the user's SQL requests: the read consistency level and, if the
+    /// shell was invoked as `quorlite`, `stored_dates`.
     pub fn query_parameters(&self) -> String {
         let mut parameters = format!("level={}", self.settings.consistency);
         if self.name == ProgramName::Quorlite {
@@ -503,7 +505,8 @@ impl Session {
         self.should_exit || self.is_aborted || (self.error_count > errors_before && !self.continues_on_error)
     }
 
-    /// Counts a failure whose error message the caller prints itself.
+    /// Increments the session's error count without printing anything. The caller is responsible for printing any error
+    /// message.
     pub fn record_error(&mut self) {
         self.error_count += 1;
     }
@@ -560,7 +563,8 @@ impl Session {
         })
     }
 
-    /// Returns a writer for results. Output that is longer than the screen goes through a pager.
+    /// Returns a writer for results. In an interactive session, output that is longer than the screen goes through a
+    /// pager, unless `uses_pager` is false or results are redirected to a file.
     pub fn result_writer(&mut self) -> Box<dyn Write + '_> {
         let screen = self.terminal_size().filter(|_| self.uses_pager);
         match (&mut self.output, screen) {
@@ -590,8 +594,9 @@ impl Session {
             .map_err(ClientError::Output)
     }
 
-    /// Prints `error` and counts it. If a script's transaction is being buffered, also marks that transaction as
-    /// failed, so that it cannot commit.
+    /// Prints `error` and increments the session's error count. If a script's transaction is being buffered, also marks
+    /// that transaction as failed, so that it cannot commit. A broken output pipe is not reported as an error, but it
+    /// ends a non-interactive session.
     pub fn report_error(&mut self, error: &ClientError) {
         if let ClientError::Output(io_error) = error
             && io_error.kind() == io::ErrorKind::BrokenPipe

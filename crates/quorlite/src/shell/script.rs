@@ -60,14 +60,16 @@ pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), ClientEr
     let outer = session.location.take();
     let result = run_statements(session, &mut reader);
     session.location = outer;
-    // The rest of the script did not run, so the exit code must be 1, even if the only cause is a closed stdout.
+    // If the script stopped with an error, its remaining statements did not run. Unless the user is typing in a
+    // terminal, abort the session so that the exit code is 1, even if the only cause is a closed stdout.
     session.is_aborted |= result.is_err() && session.source != InputSource::Terminal;
     result
 }
 
 fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), ClientError> {
     let is_line_mode = session.source == InputSource::LineMode;
-    // rqlite's shell prints its prompt into pipes and files, and scripts match on that output.
+    // rqlite's shell prints its prompt even when its output goes to a pipe or file. Do the same, because existing
+    // scripts match on that output.
     let has_prompt = is_line_mode && !session.is_reading_file && !io::stdout().is_terminal();
     let errors_before = session.error_count;
     let mut statement = String::new();
@@ -99,8 +101,8 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
             }
         }
         statement.push_str(&line);
-        // Split only if this line may complete the statement. Splitting after every line of a long INSERT would take
-        // quadratic time.
+        // Check for the end of the statement only if this line may complete it. Calling `split_statements` after every
+        // line of a long INSERT would take quadratic time.
         let may_end = line.contains(';') || line.contains("*/");
         if may_end && sql::split_statements(&statement).1 {
             run_sql_and_report_error(session, &std::mem::take(&mut statement))?;
@@ -120,9 +122,9 @@ fn run_sql_and_report_error(session: &mut Session, text: &str) -> Result<(), Cli
     Ok(())
 }
 
-/// Reports a failed statement. In line mode, the script continues after an error from the server, but is aborted if the
-/// shell itself rejected the statement. rqlite's shell would have run that statement, so the rest of the script may
-/// depend on it.
+/// Reports a failed statement. In line mode, the script continues after an error from the server, but is aborted if
+/// this shell rejected the statement without sending it. The reason is that rqlite's shell would have run that
+/// statement, so the rest of the script may depend on it.
 pub fn report_statement_error(session: &mut Session, error: &ClientError) {
     session.report_error(error);
     if session.source == InputSource::LineMode && matches!(error, ClientError::Usage(_)) {
@@ -135,7 +137,7 @@ pub struct LineReader {
     input: BufReader<File>,
     path: Rc<str>,
     lookahead: VecDeque<String>,
-    /// Number of lines read from `input`, including those in `lookahead`.
+    /// Number of lines read from `input`, including the lines that are buffered in `lookahead`.
     line_count: usize,
 }
 
@@ -220,7 +222,7 @@ impl LineReader {
                 self.path, self.line_count
             )));
         };
-        // Windows editors start files with a byte order mark, which SQLite skips too.
+        // Remove the byte order mark that some Windows editors write at the start of a file. SQLite also ignores it.
         if self.line_count == 1 && line.starts_with('\u{feff}') {
             line.remove(0);
         }

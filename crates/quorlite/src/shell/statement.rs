@@ -32,11 +32,11 @@ pub struct RequestOutcome {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Number of leading statements that the shell added itself, i.e. repeated session PRAGMAs. Their results are not
-    /// printed.
+    /// Number of statements at the start of `texts` that the shell added itself. These are PRAGMAs that the user ran
+    /// earlier in the session and that the shell resends. Their results are not printed.
     pub hidden_count: usize,
-    /// The script position of each statement that is not hidden. Empty if all statements are at the session's current
-    /// position.
+    /// The script position of each statement after the first `hidden_count` statements. Empty if all statements are at
+    /// the session's current position.
     pub locations: &'t [Option<Location>],
     /// The client-side timeout. With [`RequestTimeout::None`], the shell also raises the server-side timeout from 30
     /// seconds to ten minutes.
@@ -127,7 +127,8 @@ pub fn send_and_print(
     }
 }
 
-/// Prints the server's warnings, each of which has the index of its statement in `texts`.
+/// Prints the server's warnings. Each entry of `warnings` contains the index of a statement in `texts` and the warning
+/// for that statement.
 fn print_warnings(session: &Session, texts: &[&str], warnings: &[(usize, String)]) -> Result<(), ClientError> {
     for (at, warning) in warnings {
         let is_resent = texts
@@ -152,7 +153,8 @@ fn print_warnings(session: &Session, texts: &[&str], warnings: &[(usize, String)
 fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>) -> String {
     let mut path = format!("{path}?{}", session.query_parameters());
     if batch.texts.len() > 1 {
-        // Quorlite makes a request atomic by default, but rqlite requires this parameter.
+        // Quorlite makes a multi-statement request atomic by default, but rqlite does so only if the `transaction`
+        // parameter is set.
         path.push_str("&transaction");
     }
     if batch.timeout == RequestTimeout::None {
@@ -167,8 +169,9 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     path
 }
 
-/// Runs one of the shell's internal queries, optionally inside `transaction`, and returns its rows as strings. With
-/// [`RequestTimeout::Short`], the node reads its local database without contacting the leader.
+/// Runs one of the shell's internal queries, and returns its rows as strings. If `transaction` contains a token, the
+/// query runs inside that transaction. If `timeout` is [`RequestTimeout::Short`], the node reads its local database
+/// without contacting the leader.
 pub fn query_rows(
     client: &ApiClient,
     query: &str,
@@ -232,7 +235,8 @@ impl ResultSink for ResultPrinter<'_> {
         self.flush_row_count_lines()?;
         let renderer = match (&self.mode, self.source) {
             // CSV and TSV output is usually saved to a file, so write NULL as an empty cell, which `.import` reads back
-            // as NULL. Input that is piped to `rqlite` keeps rqlite's format, which prints `NULL`.
+            // as NULL. If the input is piped to `rqlite`, the output instead keeps rqlite's format, which prints
+            // `NULL`.
             (OutputMode::Csv | OutputMode::Tsv, InputSource::Script | InputSource::Terminal) => {
                 create_file_renderer(&self.mode)
             }
@@ -285,8 +289,8 @@ impl ResultSink for ResultPrinter<'_> {
             _ if !sql::changes_rows(text) => 0,
             count => count,
         };
-        // rqlite's shell prints "0 row affected", and scripts match on that text, so only a terminal gets the plural
-        // for zero.
+        // rqlite's shell prints "0 row affected", and scripts match on that text. Therefore, print "0 rows affected"
+        // only if the user is typing in a terminal.
         let is_plural = count > 1 || (count == 0 && self.source == InputSource::Terminal);
         let plural = if is_plural { "s" } else { "" };
         let time = time.map(|time| format!(" ({time:.6} sec)")).unwrap_or_default();
@@ -326,7 +330,7 @@ impl ResultSink for RowCollector {
 /// Maximum number of occurrences of a token to check when locating a syntax error.
 const ERROR_CANDIDATES_MAX: usize = 20;
 
-/// Prints the error for `statement`, underlines its position, and suggests a correction.
+/// Prints the error for `statement`. If possible, also underlines the error's position and suggests a correction.
 fn print_error_details(session: &Session, statement: &str, error: &str) -> Result<(), ClientError> {
     let mut text = format!("{} {error}", colorize("Error:", RED));
     if let Some(subject) = sql::parse_error_subject(error) {

@@ -45,18 +45,19 @@ const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a tr
 const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
      .restore FILE";
 
-/// Maximum size of a script's transaction, which the shell keeps in memory until COMMIT.
+/// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
 const TRANSACTION_BYTES_MAX: usize = 256 << 20;
 
-/// A buffered transaction that exceeds this size or [`LOAD_THRESHOLD_STATEMENTS`] may be over the server's limits for
-/// one write, so the shell sends such a transaction to `/db/load` instead.
+/// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
+/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, unless
+/// the transaction contains a query.
 const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
 const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
 /// A buffered transaction that is larger than this is sent without the normal request timeout.
 const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
 
-/// Number of characters of a failed statement to include in the error message.
+/// Maximum number of characters of a failed statement to include in the error message.
 const EXCERPT_CHARACTERS_MAX: usize = 100;
 
 /// The transaction state of a session.
@@ -76,8 +77,8 @@ enum State {
     None,
     Buffering(BufferedTransaction),
     Open(ServerTransaction),
-    /// BEGIN failed, or the server aborted the transaction. The following statements were meant to be part of it, and
-    /// must not run in autocommit mode.
+    /// BEGIN failed, or the transaction was aborted. The statements that follow were meant to be part of the
+    /// transaction, and must not run in autocommit mode.
     Failed,
 }
 
@@ -113,7 +114,8 @@ struct BufferedTransaction {
 }
 
 impl ShellTransaction {
-    /// Returns whether any transaction in the input failed or was left open. This determines the exit code.
+    /// Returns whether any transaction in the input failed or was left open. In [`InputSource::LineMode`], this makes
+    /// the shell exit with code 1.
     pub fn has_failed(&self) -> bool {
         self.has_failed
     }
@@ -155,7 +157,7 @@ impl ShellTransaction {
         }
     }
 
-    /// Marks a buffered transaction as failed, so that it cannot commit.
+    /// If a transaction is being buffered, marks it as failed with `error`, so that it cannot commit.
     pub fn mark_failed(&mut self, error: &str) {
         if let State::Buffering(open) = &mut self.state {
             open.mark_failed(error);
@@ -224,7 +226,8 @@ impl BufferedTransaction {
     }
 }
 
-/// Runs the SQL in `text` immediately. Statements inside a script's transaction are instead buffered until COMMIT.
+/// Runs the SQL in `text`. Statements inside a script's transaction are buffered until COMMIT, and all other statements
+/// run immediately.
 ///
 /// # Errors
 ///
@@ -276,7 +279,8 @@ fn run_typed_statement(session: &mut Session, statement: &str) -> Result<(), Cli
     let control = sql::parse_transaction_control(statement);
     if matches!(session.transaction.state, State::Failed) {
         return match control {
-            // A `.read` file must not end a transaction that the user started.
+            // Reject every statement from a file run by `.read`, because the file must not end a failed transaction
+            // that the user started.
             _ if session.is_reading_file => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
             Some(TransactionControl::Rollback) => {
                 session.transaction.state = State::None;
@@ -389,7 +393,7 @@ fn run_in_transaction(
             }
             Ok(())
         }
-        // The server has ended the transaction. The body contains the reason.
+        // Status 409 means that the transaction has already ended on the server. The response body contains the reason.
         Err(ClientError::Status { status, body }) if status == StatusCode::CONFLICT => {
             let response: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
             session.transaction.state = match response["code"] == "transaction_committed" {
@@ -476,7 +480,7 @@ fn abort_server_transaction(session: &mut Session) {
 pub fn rollback_on_exit(session: &mut Session) {
     if session.transaction.token().is_some() {
         abort_server_transaction(session);
-        // The terminal may already be closed.
+        // Ignore a failure to print, because the terminal may already be closed.
         let _ = session.print_error("The open transaction was rolled back.");
     }
 }
@@ -591,7 +595,7 @@ fn run_immediately(session: &mut Session, text: &str, statements: &[&str]) -> Re
     Ok(())
 }
 
-/// Runs or buffers one statement of a script. `uses_semicolons` is true if the text that contained the statement ended
+/// Runs or buffers one statement of a script. `has_semicolons` is true if the text that contained the statement ended
 /// with a semicolon.
 fn run_script_statement(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<(), ClientError> {
     let control = sql::parse_transaction_control(statement);
@@ -689,8 +693,8 @@ fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     )))
 }
 
-/// Sends a buffered transaction to `/db/load`. Unlike a normal write, a load can have any size and can insert into
-/// `sqlite_schema`, which dumps do to restore virtual tables.
+/// Sends a buffered transaction to `/db/load`. Unlike a normal write, a load is not subject to the size limits for one
+/// write, and it can insert into `sqlite_schema`. SQL dumps use such inserts to restore virtual tables.
 fn send_buffered_transaction_as_load(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let pragmas = session.transaction.pragmas.values().map(|pragma| (pragma, &None));
     let (mut text, mut line) = (String::new(), 1);

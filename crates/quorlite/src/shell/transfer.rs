@@ -17,7 +17,7 @@ use crate::shell::statement::make_json_body;
 use crate::shell::{InputSource, Session, transaction};
 use crate::sql;
 
-/// The header of a SQLite database file.
+/// The magic string at the start of every SQLite database file.
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
 /// Backs up the database to a file.
@@ -74,8 +74,8 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
     let path = parse_path(argument, "an input file to restore from")?;
     let path = Path::new(&path);
     let (is_sqlite, length) = inspect_file(path)?;
-    // A SQL dump usually starts with `PRAGMA foreign_keys=OFF`, which would stay in effect on the server connection
-    // that runs the dump. Append a PRAGMA that restores the server's configured setting.
+    // A SQL dump usually starts with `PRAGMA foreign_keys=OFF`. On an rqlite server, that setting would stay in effect
+    // on the connection that runs the dump. Append a PRAGMA that restores the server's configured setting.
     let status = session
         .client
         .send(&OutgoingRequest::get("status?key=store"))?

@@ -61,7 +61,8 @@ fn reads_are_checked_against_the_populated_values() {
     );
     let (report, code) = run_bench("big -n 3 --rows 2500", &[&server]);
     assert_eq!((code, report["rows"].as_u64()), (0, Some(7500)), "{report}");
-    // Existing tables are not populated again. That would write keys twice, which makes the fake server panic.
+    // The benchmark must not populate existing tables again. If it did, it would write the same keys twice, which makes
+    // the fake server panic.
     let (report, code) = run_bench("mixed -n 200 -c 4 --keys 1500 --reads 50 --verify", &[&server]);
     assert_eq!(code, 0, "{report}");
     assert_eq!(

@@ -66,7 +66,7 @@ fn reports_an_unreachable_node() {
         "SELECT 1;",
     );
     assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0));
-    // Scripts written for rqlite expect one line and exit code 0.
+    // Scripts written for rqlite expect one line of error output and exit code 0.
     let output = run_with_stdin(rqlite_command().args(["-p", &port.to_string()]), "");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!((output.status.code(), text.lines().count()), (Some(0), 1), "{text}");

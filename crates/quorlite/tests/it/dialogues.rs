@@ -73,7 +73,7 @@ fn matches_lines(patterns: &[String], lines: &[String]) -> bool {
 }
 
 /// Runs a golden file in one shell session. If the output does not match, returns an error that contains the actual
-/// output.
+/// output, or rewrites the file if the environment variable `UPDATE` is set.
 fn check_golden_file(node: &Node, path: &Path) -> Result<(), String> {
     let text = std::fs::read_to_string(path).unwrap();
     let script = parse_golden_file(&text);

@@ -1,4 +1,5 @@
-//! Imports and exports against a real node. Data must round-trip, and a failure must leave nothing behind.
+//! Tests imports and exports against a real node. Exported data must match the imported data, and a failed command must
+//! not leave partial tables or files behind.
 
 use crate::node::{Node, run_with_stdin};
 
@@ -37,7 +38,7 @@ fn import_and_export_round_trip() {
     let (code, printed) = run_shell(&node, &format!(".export {to} pets"));
     assert_eq!((code, printed.contains("12345 rows")), (0, true), "{printed}");
     assert_eq!(std::fs::read_to_string(&to).unwrap(), text);
-    // The other formats round-trip the same rows.
+    // Exporting and importing the rows as TSV and JSON Lines must also preserve them.
     for name in ["pets.tsv", "pets.jsonl"] {
         let file = node.path(name);
         let table = name.replace('.', "_");
@@ -152,7 +153,7 @@ fn statements_from_execute_flags_run_in_order_until_one_fails() {
     ];
     let output = node.shell_command(&args).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    // NULL is written so that `.import` reads it back as NULL, and errors do not go to stdout.
+    // NULL is written as an empty cell, which `.import` reads back as NULL. The error goes to stderr, not to stdout.
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
         "0 row affected\n2 rows affected\nnick\nmomo\n\"\"\n"

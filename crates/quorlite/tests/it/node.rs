@@ -25,11 +25,11 @@ pub struct Node {
     raft_address: SocketAddr,
     /// HTTP port on 127.0.0.1.
     pub port: u16,
-    /// Contains the node's data and the test's files.
+    /// The temporary directory that contains the node's data and the test's files.
     pub dir: TempDir,
 }
 
-/// Returns the server binary, which cargo places next to the shell binary in a workspace build.
+/// Returns the path of the `quorlited` binary, which Cargo places next to the `quorlite` binary in a workspace build.
 fn server_binary_path() -> PathBuf {
     let path = Path::new(env!("CARGO_BIN_EXE_quorlite")).with_file_name("quorlited");
     assert!(path.exists(), "{} is missing: cargo build -p quorlited", path.display());
@@ -79,7 +79,7 @@ impl Node {
         node
     }
 
-    /// Returns a path in the node's directory.
+    /// Returns the path of the file `name` in the node's temporary directory.
     pub fn path(&self, name: &str) -> String {
         self.dir.path().join(name).to_str().unwrap().to_owned()
     }
@@ -107,7 +107,7 @@ impl Node {
         command
     }
 
-    /// Runs the shell with `-e SQL` and returns its output.
+    /// Runs the shell with `--csv -e SQL` and returns its standard output. Panics if the shell fails.
     pub fn execute(&self, sql: &str) -> String {
         let output = self.shell_command(&["--csv", "-e", sql]).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
@@ -148,7 +148,7 @@ impl SupervisedNode {
         nodes
     }
 
-    /// Kills the node's process, which causes a restart.
+    /// Kills the node's process. The supervisor thread then starts a new process.
     pub fn restart(&self) {
         send_signal(self.pid.load(Ordering::SeqCst), Signal::KILL);
     }
@@ -163,7 +163,8 @@ impl SupervisedNode {
         let shared = (Arc::clone(&pid), Arc::clone(&should_stop));
         let supervisor = std::thread::spawn(move || {
             while !shared.1.load(Ordering::SeqCst) {
-                // Simulate the version that an upgrade installed.
+                // Simulate an upgrade by passing the number in the `releases-ahead` file, if that file exists, to the
+                // new process.
                 let ahead = std::fs::read_to_string(&release).unwrap_or_default();
                 let mut child = command.env("QUORLITE_TEST_RELEASES_AHEAD", ahead).spawn().unwrap();
                 std::fs::write(&file, child.id().to_string()).unwrap();

@@ -1,4 +1,4 @@
-//! `quorlite proxy` in front of three real nodes: what an ordinary client sees when a node fails.
+//! Runs `quorlite proxy` in front of real nodes, and tests what an ordinary client sees when a node fails.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -20,7 +20,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts a proxy that is configured with only the node at `port`.
+    /// Starts a proxy that listens on `listen`. The only node given on its command line is the node at `port`.
     pub fn start(port: u16, listen: &str) -> Proxy {
         let child = Command::new(env!("CARGO_BIN_EXE_quorlite"))
             .args(["proxy", "-l", listen, "-H", &format!("127.0.0.1:{port}")])
@@ -78,7 +78,7 @@ fn fetch_leader_id(address: &str) -> Option<String> {
         .flatten()
 }
 
-/// Inserts unique numbers until `should_stop` is set.
+/// Inserts consecutive numbers from the shared counter `numbers` until `should_stop` is set. Panics if an insert fails.
 fn insert_until_stopped(address: &str, numbers: &AtomicU64, should_stop: &AtomicBool) {
     while !should_stop.load(Ordering::Relaxed) {
         let number = numbers.fetch_add(1, Ordering::Relaxed);
@@ -114,7 +114,7 @@ pub fn run_under_write_load(address: &str, scenario: impl FnOnce(&AtomicU64)) {
     assert_eq!(response["results"][0]["values"][0], serde_json::json!([all, all, all]));
 }
 
-/// Waits until 50 more writes have started.
+/// Waits until more than 50 additional writes have started.
 fn wait_for_writes(numbers: &AtomicU64, description: &str) {
     let before = numbers.load(Ordering::Relaxed);
     wait_until(description, || numbers.load(Ordering::Relaxed) > before + 50);
@@ -127,7 +127,8 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     let address = proxy.address.as_str();
     run_under_write_load(address, |numbers| {
         wait_for_writes(numbers, "writing");
-        // The proxy has discovered the other nodes through the first one.
+        // The proxy was configured with only the first node. It can fail over because it has discovered the other nodes
+        // from that node.
         let first = fetch_leader_id(address).unwrap();
         let frozen = nodes.iter().position(|node| node.id() == first).unwrap();
         send_signal(nodes[frozen].pid(), Signal::STOP);
@@ -159,7 +160,8 @@ fn start_response_dropping_relay(port: u16) -> u16 {
     relay
 }
 
-/// Relays one request, if the connection carries one.
+/// Relays one request from `client` to the node at `port`, and relays the response back, except for the response to the
+/// first write. Returns `None` if the client sent no request or the response was dropped.
 fn relay_request(mut client: TcpStream, port: u16, has_dropped: &AtomicBool) -> Option<()> {
     let mut reader = BufReader::new(client.try_clone().unwrap());
     let mut line = String::new();

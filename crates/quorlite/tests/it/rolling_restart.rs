@@ -59,8 +59,8 @@ fn all_nodes_are_upgraded_under_load_and_no_write_fails() {
     });
 }
 
-/// Checks that a node in a cluster at version N+1 cannot skip to N+3, but can upgrade to N+2. `install(k)` makes a node
-/// run version N+k after its next restart.
+/// Checks that a node in a cluster at version N+1 cannot skip to N+3, but can upgrade to N+2. N is the version that the
+/// cluster started with. `install(k)` makes a node run version N+k after its next restart.
 fn check_version_skip_is_rejected(nodes: &[SupervisedNode], install: impl Fn(u8)) {
     // Use the only node that starts without `-join`.
     let node = &nodes[0];

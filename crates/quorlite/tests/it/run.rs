@@ -1,5 +1,6 @@
-//! `quorlite run` with a real application and a real node: existing data, unsupported setups, port forwarding and
-//! failover. Two directories and two ports simulate two machines. `scripts/takeovers` tests crashes.
+//! Tests `quorlite run` with a real application and a real node: existing data, unsupported setups, port forwarding and
+//! failover. Each of the two simulated machines has its own directory and port. Crashes are tested separately, by
+//! `scripts/takeovers`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use crate::ports::free_port;
 
 const APPLICATION_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
 
-/// A `quorlite run` process and its application.
+/// A simulated machine, on which a `quorlite run` process (the supervisor) runs the application.
 struct Machine<'n> {
     node: &'n Node,
     dir: PathBuf,
@@ -95,7 +96,8 @@ impl Drop for Machine<'_> {
     #[expect(clippy::print_stderr, reason = "the log explains a test failure")]
     fn drop(&mut self) {
         if let Some(mut process) = self.process.take() {
-            // When the supervisor is killed, its guard process kills the application.
+            // Killing the supervisor also stops the application, because `quorlite run` starts a helper process that
+            // kills the application when the supervisor exits.
             send_signal(process.id(), Signal::KILL);
             let _ = process.wait();
         }
@@ -129,14 +131,14 @@ fn existing_data_is_replicated_and_survives_failover() {
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "old");
     bob.start(&[]);
     bob.wait_for_log("is running the application; this machine is on standby");
-    // Every machine's port reaches the application.
+    // The standby machine's port forwards requests to the application on the active machine.
     assert_eq!(bob.send_request("/sql/notes.db?INSERT INTO note VALUES('new')"), "");
     // Attach a second database, and commit to both in one transaction.
     let both = "/sql/notes.db?ATTACH 'FOLDER/tags.db' AS tags;CREATE TABLE tags.tag(name);BEGIN;INSERT INTO tag VALUES('red');INSERT INTO note VALUES('red');COMMIT";
     ada.send_request(&both.replace("FOLDER", ada.dir.to_str().unwrap()));
     ada.send_request("/write/keys/private?secret");
     ada.send_request("/write/keys/empty?");
-    // The application restores a database by copying a file.
+    // Make the application overwrite a database by copying a file over it, as it might do to restore a backup.
     ada.send_request("/copy/notes.db?copy.db");
     ada.send_request("/sql/copy.db?DELETE FROM note");
     ada.send_request("/copy/notes.db?copy.db");
@@ -164,7 +166,8 @@ fn existing_data_is_replicated_and_survives_failover() {
     );
     assert_eq!(bob.send_request("/sql/copy.db?PRAGMA integrity_check"), "ok");
     assert_eq!(std::fs::read_to_string(bob.dir.join("keys/private")).unwrap(), "secret");
-    // The cluster recognizes the first machine's old files, so that machine can rejoin as a standby.
+    // The first machine's local files came from the cluster, so that machine can rejoin as a standby without `--import`
+    // or `--discard`.
     ada.start(&[]);
     ada.wait_for_log("this machine is on standby");
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
@@ -230,7 +233,7 @@ fn unknown_local_databases_require_import_or_discard() {
     ada.start(&["--discard"]);
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "mine");
     ada.stop();
-    // The discarded database is preserved across restarts.
+    // The database that `--discard` moved to a backup directory must still exist after another restart.
     ada.start(&["--discard"]);
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "mine");
     let kept = std::fs::read_dir(ada.dir.join(".quorlite")).unwrap().flatten();
@@ -358,7 +361,7 @@ fn unsupported_setups_are_rejected_with_a_reason() {
         );
     }
 
-    // Another program still uses the database.
+    // `quorlite run` must not start the application while another program has the database open.
     let program = "import sqlite3, sys, time; db = sqlite3.connect(sys.argv[1]); db.execute('SELECT * FROM note'); print(1, flush=True); time.sleep(60)";
     let mut other = Command::new("python3")
         .args(["-c", program])

@@ -119,7 +119,7 @@ fn a_script_stops_at_its_first_error_and_reports_the_line() {
             code == 1 && stderr.starts_with(&format!("stdin:{line}: ")),
             "{script}{stderr}"
         );
-        // An error in a file also stops the script that reads it.
+        // An error in a file that is run with `.read` also stops the script that contains the `.read` command.
         let path = node.write_file("script.sql", &script);
         let (code, _, stderr) = run_script(node.shell_command(&[]), format!(".read {path}\nDELETE FROM User;\n"));
         assert!(
@@ -186,7 +186,7 @@ fn script_piped_to_rqlite_stops_after_a_statement_that_the_shell_rejects() {
     }
 }
 
-/// An interactive transaction is limited to 64 MiB, but a dump can be larger.
+/// An interactive transaction is limited to 64 MiB, but the transaction in a piped dump must load even if it is larger.
 #[test]
 fn a_piped_dump_of_100_mb_is_loaded() {
     let node = Node::start();

@@ -19,9 +19,9 @@ pub enum ServerBehavior {
     Correct,
     /// Acknowledges every tenth write without storing it.
     LosesWrites,
-    /// Returns another key's value for every tenth read.
+    /// For every tenth point read, returns the value of a key from 1 to 5 instead of the requested key's value.
     StaleReads,
-    /// Omits the last row of a large result.
+    /// Omits the last row from the result of a table scan.
     ShortResults,
     /// Closes the connection instead of responding to every tenth write.
     DropsConnections,

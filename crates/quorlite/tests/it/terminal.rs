@@ -335,7 +335,7 @@ fn fails_over_to_a_discovered_node_and_reports_it() {
     let mut nodes = Node::start_cluster();
     let mut terminal = Terminal::open(&nodes[0], 160, &[]);
     terminal.enter_and_wait("SELECT 6 * 7 AS answer;", "42");
-    // The shell follows the leader, which may have changed, so stop the node that the next prompt shows.
+    // The shell may have switched to another node since it started, so stop the node that the prompt currently shows.
     let is_in_prompt = |node: &Node, screen: &str| screen.trim_end().ends_with(&format!("127.0.0.1:{}>", node.port));
     let screen = terminal.wait_until("a prompt", |screen| nodes.iter().any(|node| is_in_prompt(node, screen)));
     let current = nodes.iter().position(|node| is_in_prompt(node, &screen)).unwrap();
@@ -414,7 +414,7 @@ fn a_typed_transaction_takes_effect_at_its_commit() {
     terminal.enter_and_wait("ROLLBACK;", "> ");
     terminal.enter_and_wait(COUNT_PETS_SQL, "2 │");
     terminal.enter_and_wait("ROLLBACK;", "no transaction is active");
-    // Nested savepoints, where the outermost one starts the transaction.
+    // Test nested savepoints. The outermost savepoint starts the transaction.
     terminal.enter_and_wait("SAVEPOINT a; DELETE FROM pet;", "2 rows affected");
     terminal.enter_and_wait("SAVEPOINT b; INSERT INTO pet(nick) VALUES('tom');", "1 row affected");
     terminal.enter_and_wait(

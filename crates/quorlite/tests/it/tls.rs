@@ -107,7 +107,8 @@ fn verifies_the_server_and_presents_a_client_certificate() {
     let client = ["-d", &certificate, "-k", &key];
     assert_eq!(run(&[&["-c", &ca], &client[..]].concat()), (true, "n\n42\n".to_owned()));
     assert_eq!(run(&[&["-i"], &client[..]].concat()), (true, "n\n42\n".to_owned()));
-    // These fail: an unknown CA, a missing client certificate, and a CA file without a certificate.
+    // The shell must fail in each of these cases: the server's CA is unknown, the client certificate is missing, or the
+    // CA file contains no certificate.
     let (succeeded, printed) = run(&client);
     assert!(!succeeded && printed.contains("ertificate"), "{printed}");
     assert!(!run(&["-c", &ca]).0);
@@ -135,7 +136,8 @@ fn never_sends_plaintext_when_tls_is_required() {
         "-k",
         &key,
     ];
-    // The node advertises its plaintext address.
+    // The node advertises an `http://` address. The shell and the proxy must not send requests to that address, because
+    // the user requested TLS.
     let dump = node.path("dump.txt");
     let mut shell = Command::new(env!("CARGO_BIN_EXE_quorlite"));
     let output = shell

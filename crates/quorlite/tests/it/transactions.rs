@@ -1,4 +1,5 @@
-//! Transactions in scripts. Either all statements take effect at COMMIT, or none do and the exit code reports it.
+//! Tests transactions in scripts. Either all statements take effect at COMMIT or none do, and a failed or unfinished
+//! transaction makes the shell exit with code 1.
 
 use std::process::Command;
 
@@ -189,7 +190,7 @@ fn dumps_load_atomically() {
     let check = |node: &Node, code: i32, printed: &str| {
         assert_eq!(code, 0, "{printed}");
         assert_eq!(node.execute("SELECT nick FROM visitors"), "nick\n\"momo;\n\nBEGIN\"\n");
-        // A second load fails and is rolled back completely.
+        // Loading a second dump that creates the same `pet` table fails, and is rolled back completely.
         let broken = SQLITE3_DUMP.replace("visit", "call").replace("momo", "rex");
         let (code, printed) = run_piped_script(node, &broken);
         assert_eq!(
@@ -225,7 +226,7 @@ fn dumps_load_atomically() {
     );
 }
 
-/// A dump of a full-text table, which inserts directly into `sqlite_schema`.
+/// A dump of a full-text search (FTS5) table. The dump creates the table by inserting directly into `sqlite_schema`.
 const FULL_TEXT_DUMP: &str = "PRAGMA foreign_keys=OFF;
 BEGIN TRANSACTION;
 PRAGMA writable_schema=ON;

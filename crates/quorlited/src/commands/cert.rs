@@ -43,7 +43,7 @@ const CLOCK_SKEW_MAX: Duration = Duration::from_hours(24);
 
 const CA_COMMON_NAME: &str = "Quorlite cluster CA";
 
-/// Length of a serial number. X.509 allows up to 20 bytes.
+/// Length of a certificate's serial number in bytes. X.509 allows up to 20 bytes.
 const SERIAL_NUMBER_BYTES: usize = 16;
 
 /// Names added to every certificate, so that local clients can connect.
@@ -64,20 +64,20 @@ pub enum CertError {
         operation: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// An argument is not a valid host name or IP address.
     #[error("{0:?} is neither a host name nor an IP address")]
     InvalidHost(String),
-    /// A host is named `ca`, so its files would overwrite the CA's files.
+    /// The first name of a host is `ca`, so the host's files would overwrite `ca.pem` and `ca.key`.
     #[error(
         "the host name \"ca\" is reserved because its files would overwrite ca.pem and ca.key; list another name \
          first, e.g. ca.lan,ca"
     )]
     ReservedHostName,
-    /// The directory contains a CA that this command did not create. New certificates would have the wrong issuer name
-    /// for that CA, and would fail verification.
+    /// The output directory contains a CA that this command did not create. New certificates would have the wrong
+    /// issuer name for that CA, and would fail verification.
     #[error("CA certificate {path} was not created by this command: {source}; choose another directory")]
     ForeignCa {
         /// The path of the CA certificate.
@@ -93,7 +93,7 @@ pub enum CertError {
     Certificate {
         /// The path of the key or certificate.
         path: PathBuf,
-        /// The cause.
+        /// The underlying error from the `rcgen` crate.
         source: rcgen::Error,
     },
 }
@@ -205,7 +205,7 @@ fn load_or_create_key(path: &Path) -> Result<KeyPair, CertError> {
         let text = fs::read_to_string(path).map_err(map_file_error("read", path))?;
         return KeyPair::from_pem(&text).map_err(map_certificate_error(path));
     }
-    // P-256 has the fastest signatures, and every TLS handshake needs one.
+    // Use ECDSA with P-256, because it signs quickly and every full TLS handshake requires a signature.
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(map_certificate_error(path))?;
     write_atomically(path, &key.serialize_pem(), 0o600)?;
     Ok(key)

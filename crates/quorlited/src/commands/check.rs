@@ -38,7 +38,7 @@ const EXIT_CORRUPT: u8 = 1;
 /// Exit code if the check could not run, e.g. because the node is running or the arguments are invalid.
 const EXIT_NOT_CHECKED: u8 = 2;
 
-/// A progress message is printed after this long without any output.
+/// While the check is running, a progress message is printed if there has been no output for this long.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The parsed arguments of `quorlited check`.

@@ -108,8 +108,8 @@ pub fn run(command: RecoverCommand) -> ExitCode {
     }
 }
 
-/// Prints the data loss warning, prompts for confirmation unless `is_confirmed`, and writes a `peers.json` that lists
-/// only this node.
+/// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
+/// lists only this node.
 fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
     let (id, members) = new_membership::read_last_members(dir)?;
     let me = members.iter().find(|member| member.peer.id == id);
@@ -177,13 +177,13 @@ pub enum PeersFileError {
         operation: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The file does not contain a valid membership.
     #[error("{}: {reason}", path.display())]
     Invalid {
-        /// The file.
+        /// The path of the invalid file.
         path: PathBuf,
         /// What is wrong with the contents.
         reason: String,
@@ -196,7 +196,7 @@ pub fn read_peers_file(dir: &Path) -> Result<Option<Vec<RecoveryMember>>, PeersF
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
-        // If the data directory itself is unusable, opening the store reports that error later.
+        // Treat an unusable data directory like a missing file. The error is reported later, when the store is opened.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
             return Ok(None);
         }
@@ -207,7 +207,7 @@ pub fn read_peers_file(dir: &Path) -> Result<Option<Vec<RecoveryMember>>, PeersF
         .map_err(|reason| PeersFileError::Invalid { path, reason })
 }
 
-/// Creates the `raft` directory, so that operators can put `peers.json` in it.
+/// Creates the `raft` subdirectory of the data directory `dir`, so that operators can put `peers.json` in it.
 pub fn create_peers_file_dir(dir: &Path) -> Result<(), PeersFileError> {
     let raft_dir = dir.join(RAFT_DIR);
     fs::create_dir_all(&raft_dir).map_err(map_io_error("create", &raft_dir))

@@ -60,8 +60,9 @@ Without --at or --index, the latest archived state is restored.
 /// The subdirectory of the target data directory in which the restored node is assembled.
 const STAGING_DIR: &str = "restoring";
 
-/// The name of the node's identity file. This file is moved into the data directory last. A node does not start on
-/// existing data that has no identity file, so an interrupted restore cannot be mistaken for a complete one.
+/// The name of the node's identity file, which is the last file to be moved into the data directory. A node does not
+/// start if its directory contains data but no identity file, so an interrupted restore cannot be mistaken for a
+/// complete one.
 const IDENTITY_FILE: &str = "identity";
 
 /// Minimum time between progress messages.
@@ -200,7 +201,7 @@ fn execute_command(command: RestoreCommand) -> anyhow::Result<()> {
 }
 
 /// Prints the index, time and statements of each archived entry from `since_us` (microseconds since the Unix epoch) to
-/// `until`.
+/// `until`. If `since_us` is `None`, the list covers the hour before `until`.
 async fn list_archived_entries(
     source: &ArchiveSource,
     since_us: Option<i64>,
@@ -267,7 +268,7 @@ async fn restore_into_data_dir(
 struct RestoreSummary {
     /// The index of the last log entry that was replayed.
     index: u64,
-    /// The time of that entry, in microseconds since the Unix epoch.
+    /// The time of the last replayed log entry, in microseconds since the Unix epoch.
     time_us: i64,
     /// The content hash of the restored database.
     hash: u64,
@@ -364,7 +365,8 @@ fn move_into_data_dir(staging: &Path, dir: &Path) -> anyhow::Result<()> {
     );
     names.sort_by_key(|name| name == IDENTITY_FILE);
     for name in names {
-        // Make the other renames durable first, so that a crash cannot leave the identity file without the data.
+        // Make the other renames durable before moving the identity file, so that a crash cannot leave the identity
+        // file in `dir` without the data.
         if name == IDENTITY_FILE {
             File::open(dir)?.sync_all()?;
         }

@@ -1,5 +1,5 @@
-//! Tests point-in-time recovery with real servers in two scenarios: undoing an accidental write by following the
-//! documentation, and restoring after all disks are lost.
+//! Tests point-in-time recovery with real servers in two scenarios: recovering from an accidental write by following
+//! the documentation, and restoring a cluster after all of its disks are lost.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -58,8 +58,8 @@ fn extract_doc_commands(section: &str) -> Vec<String> {
     blocks.map(|block| lines(block.split("```").next().unwrap())).collect()
 }
 
-/// Runs commands from the documentation in `dir` after applying the given replacements. Asserts that they succeed, and
-/// returns their output.
+/// Runs `commands` from the documentation with bash in `dir`, after replacing the first string of each pair in
+/// `replacements` with the second. Asserts that the commands succeed, and returns their standard output.
 fn run_doc_commands(dir: &Path, commands: &str, replacements: &[(&str, &str)]) -> String {
     let script = replacements
         .iter()
@@ -190,7 +190,7 @@ async fn insert_until_stopped(
     acknowledged
 }
 
-/// Waits until `rows` more rows have been written.
+/// Waits until the row counter `written` has increased by at least `rows`.
 async fn wait_for_rows(written: &AtomicUsize, rows: usize) {
     let (wanted, deadline) = (written.load(Ordering::Relaxed) + rows, Instant::now() + TEST_TIMEOUT);
     let mut ticker = tokio::time::interval(Duration::from_millis(20));
@@ -234,7 +234,8 @@ fn count_encrypted_files(dir: &Path) -> usize {
     entries.map(count).sum()
 }
 
-/// Asserts that a new cluster automatically restores from `config` and ends up with the content hash `hash`.
+/// Starts a new single-node cluster that restores automatically from the location in the backup configuration file
+/// `config`. Asserts that the restored database has the content hash `hash`.
 async fn assert_auto_restores(config: &Path, hash: &serde_json::Value) {
     let (other, dir) = temp_data_dir();
     let path = other.path().join("restore.json");
@@ -306,7 +307,8 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
         "{acknowledged:?} {archived_until:?} {rows:?}"
     );
 
-    // The restored node accepts writes under its own ID and archives them, and it can be restored again.
+    // The restored node runs under a new node ID, accepts writes and archives them. A second restore from the archive
+    // must include those writes.
     let nodes = node.get("/nodes").await.json();
     assert!(nodes["new"]["reachable"] == true, "{nodes}");
     node.post_text("/db/execute", r#"["INSERT INTO t VALUES(-1)"]"#).await;

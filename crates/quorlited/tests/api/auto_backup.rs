@@ -166,8 +166,9 @@ async fn backup_skips_vacuum_when_disk_space_is_low() {
     node.stop().await;
     let bucket = TestBucket::start().await;
     let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "vacuum": true,"#);
-    // Set the watermark to 1.5 times the free space. Writes are then rejected, but the backup can still create files,
-    // because SQLite stops growing files only when free space falls below half of the watermark.
+    // Set `-disk-watermark`, the minimum free disk space, to 1.5 times the space that is actually free. The node then
+    // rejects writes. The backup can still create files, because SQLite files stop growing only when the free space
+    // falls below half of the watermark.
     let disk = rustix::fs::statvfs(&dir).unwrap();
     let watermark = (disk.f_bavail * disk.f_frsize / 2 * 3).to_string();
     let args = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];

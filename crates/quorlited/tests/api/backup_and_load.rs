@@ -6,7 +6,8 @@ use serde_json::Value;
 use crate::cluster::{TestCluster, assert_same_content};
 use crate::server::{Addresses, TestServer, temp_data_dir};
 
-/// A request that creates every kind of table, with a few thousand rows and a few megabytes in total.
+/// A request that creates an ordinary table, a `WITHOUT ROWID` table, a virtual table, an index, a trigger and a view.
+/// It inserts about 5,000 rows, which take more than a megabyte.
 const SETUP_REQUEST: &str = r#"[
     "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, a TEXT, b BLOB, c REAL)",
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 5000) INSERT INTO t(a, b, c) SELECT 'it''s; é ' || i, randomblob(200), i / 7.0 FROM n",

@@ -195,8 +195,8 @@ async fn delivery_is_complete_and_ordered_after_failures_and_a_crash() {
     assert_eq!(delivered_indexes(&sink), indexes);
 }
 
-/// Returns the log indexes of the single-row writes that the webhook has received. Redeliveries are skipped; they are
-/// recognized by an index that is not higher than the last one seen.
+/// Returns the log indexes of the writes that the webhook has received, and asserts that each write changed exactly one
+/// row. A write is skipped as a redelivery if its index is not higher than every index received before it.
 fn delivered_indexes(sink: &TestWebhook) -> Vec<Value> {
     let mut seen = Vec::new();
     for group in sink.groups() {
@@ -292,7 +292,7 @@ impl JsonLineStream {
         }
     }
 
-    /// Returns the next message.
+    /// Returns the next line of the stream as a JSON value, skipping empty lines.
     async fn next(&mut self) -> Value {
         loop {
             if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
@@ -351,7 +351,7 @@ async fn change_feed_resumes_from_a_given_log_index() {
     server.stop().await;
 }
 
-/// Returns the node's peak resident memory.
+/// Returns the node's peak resident memory in MiB.
 fn peak_memory_mib(server: &TestServer) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id())).unwrap();
     let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();

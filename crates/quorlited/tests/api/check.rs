@@ -40,8 +40,8 @@ fn run_check(dir: &Path) -> (Option<i32>, String, String) {
     run_quorlited(&["check", dir.to_str().unwrap()])
 }
 
-/// Flips a bit in one occurrence of `text` in a file, and returns the offset of the changed byte. `occurrence` counts
-/// from 0.
+/// Flips a bit in an occurrence of `text` in the file at `path`, and returns the offset of the changed byte.
+/// `occurrence` selects the occurrence, counting from 0.
 fn flip_bit(path: &Path, text: &[u8], occurrence: usize) -> usize {
     let mut bytes = fs::read(path).unwrap();
     let mut occurrences = bytes
@@ -127,7 +127,8 @@ async fn corruption_is_reported_with_file_offset_and_remedy() {
 #[tokio::test]
 async fn incomplete_write_at_the_end_of_the_log_is_not_reported_as_corruption() {
     let (_temp_dir, dir, addresses) = create_killed_node_dir().await;
-    // Corrupt the last row. It is in the last batch of the log, where corruption looks like an incomplete write.
+    // Corrupt the log entry that inserts the last row. That entry is in the last batch written to the log, where
+    // corruption cannot be distinguished from an incomplete write.
     flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 29);
     let (code, out, _) = run_check(&dir);
     assert_eq!(code, Some(0), "{out}");

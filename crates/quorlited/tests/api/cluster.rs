@@ -23,7 +23,8 @@ impl TestCluster {
         Self::form_with_tls(None, args).await
     }
 
-    /// Like [`Self::form_with`], using `tls` for HTTP requests if it is given.
+    /// Like [`Self::form_with`], but if `tls` is `Some`, the test sends its HTTP requests to the nodes over TLS with
+    /// that connector.
     pub async fn form_with_tls(tls: Option<TlsConnector>, args: &[&str]) -> Self {
         let mut cluster = Self {
             temp_dirs: Vec::new(),
@@ -359,7 +360,7 @@ async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
     assert_eq!(server.wait_for_exit().await.code(), Some(1));
 }
 
-/// A write that runs for hours without exceeding its limit on SQLite VM steps, because each step is slow.
+/// A write that runs for hours before it reaches the limit on SQLite virtual machine steps, because its steps are slow.
 const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
                        SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
 
@@ -368,7 +369,7 @@ const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 U
 fn is_applying_slowly(response: &crate::server::TestResponse) -> bool {
     let raft = response.json();
     let since = raft["apply_duration"].as_str().unwrap_or_default();
-    // A duration below one second, such as "900ms", fails to parse here and so returns false.
+    // A duration below one second, such as "900ms", fails to parse here, so the function returns false for it.
     since
         .trim_end_matches('s')
         .parse::<f64>()
@@ -388,8 +389,8 @@ async fn long_running_write_does_not_block_shutdown() {
     }
     server.send_signal("TERM");
     assert_eq!(server.wait_for_exit().await.code(), Some(0), "{}", server.log());
-    // The next startup applies the entry again, either while the store opens or afterward. SIGTERM must work in both
-    // cases.
+    // After a restart, the node applies the long-running write again, either while it opens the store or afterward.
+    // SIGTERM must stop the node in both cases.
     let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
     again.wait_for_log("database opened").await;
     again.send_signal("TERM");

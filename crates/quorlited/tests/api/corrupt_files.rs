@@ -15,7 +15,7 @@ use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 /// Number of files to try if `HOSTILE_FILES` is not set.
 const DEFAULT_FILE_COUNT: u64 = 24;
 
-/// The server is killed and restarted after this many files.
+/// The server is killed and restarted each time that this many files have been sent to it.
 const FILES_PER_CRASH: u64 = 8;
 
 /// One in this many files is sent to `/boot` instead of `/db/load`.
@@ -277,7 +277,7 @@ fn corrupt_page(file: &mut [u8], rng: &mut TestRng, kind: usize) -> &'static str
             "bytes of a page"
         }
         5 => {
-            // The page header and the cell pointer array.
+            // Corrupt the B-tree page header or the start of the cell pointer array that follows it.
             let start = if page == 0 { 100 } else { page };
             (0..2).for_each(|_| file[start + rng.next_below(24)] = rng.next() as u8);
             "page header"
@@ -292,7 +292,8 @@ fn corrupt_page(file: &mut [u8], rng: &mut TestRng, kind: usize) -> &'static str
             "misplaced page"
         }
         8 => {
-            // The first freelist page and the number of free pages.
+            // Corrupt one of the two freelist fields in the file header: the first freelist page or the number of free
+            // pages.
             file[32 + rng.next_below(8)] = rng.next_below(pages + 2) as u8;
             "freelist"
         }
@@ -302,7 +303,8 @@ fn corrupt_page(file: &mut [u8], rng: &mut TestRng, kind: usize) -> &'static str
             "the second page"
         }
         _ => {
-            // Change an index entry but keep it well formed.
+            // Change one byte in the second half of an index leaf page (page type 10), where the index entries are
+            // stored. The changed entry is often still well formed.
             let indexes: Vec<usize> = (0..pages).filter(|position| file[position * size] == 10).collect();
             if let Some(index) = indexes.get(rng.next_below(indexes.len())) {
                 let at = (index + 1) * size - 1 - rng.next_below(size / 2);
@@ -313,7 +315,8 @@ fn corrupt_page(file: &mut [u8], rng: &mut TestRng, kind: usize) -> &'static str
     }
 }
 
-/// Ordinary writes to run after each file. Any of them may return an SQL error, but none may crash the server.
+/// Ordinary writes that run after each attempt to import a corrupt file. Any of these writes may return an SQL error,
+/// but none may crash the server.
 const WRITE_WORKLOAD: [&str; 16] = [
     "INSERT INTO t(a, b) VALUES('new', 7)",
     "INSERT OR REPLACE INTO t(a, b) VALUES('Row 50', 8)",
@@ -363,7 +366,8 @@ async fn hostile_files_do_not_crash_the_server() {
         match status {
             200 if !response.contains("error") => accepted += 1,
             200 | 400 | 500 | 503 => {
-                // A file that is truncated near its start is treated as SQL text or as an empty body.
+                // The server does not recognize a file that is truncated near its start as a database, and treats it as
+                // SQL text or as an empty body.
                 let expected_errors = [
                     "invalid SQLite data",
                     "syntax error",

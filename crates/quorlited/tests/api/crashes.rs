@@ -32,7 +32,7 @@ const SELECT_ROWS: &str = r#"["SELECT n FROM t"]"#;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The compiled extension and its marker file.
+/// The compiled [`EXTENSION_SOURCE`], and the marker file whose existence makes `crash()` abort the process.
 struct CrashingExtension {
     dir: tempfile::TempDir,
     fault: PathBuf,
@@ -74,7 +74,8 @@ fn addresses_of(server: &TestServer) -> Addresses {
     }
 }
 
-/// Restarts crashed nodes until all of them are blocked at the same entry, and returns its index.
+/// Keeps restarting crashed nodes until all nodes report that they have stopped applying the log at the same entry.
+/// Returns the index of that entry.
 async fn wait_until_blocked(nodes: &mut [TestServer], dirs: &[PathBuf], args: &[&str]) -> u64 {
     let deadline = Instant::now() + TEST_TIMEOUT;
     let mut ticker = tokio::time::interval(POLL_INTERVAL);

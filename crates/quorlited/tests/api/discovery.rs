@@ -84,7 +84,8 @@ async fn run_cluster_lifecycle(machines: [Machine; 4], grow: impl FnOnce()) {
     assert!(read.contains(r#""values":[[7]]"#), "{read}");
 }
 
-/// Returns four loopback addresses that share one Raft port, like separate machines.
+/// Returns the addresses of four nodes whose Raft addresses have different loopback IP addresses but the same port, as
+/// if the nodes ran on separate machines.
 fn addresses_with_same_raft_port() -> [Addresses; 4] {
     loop {
         let port = free_port();

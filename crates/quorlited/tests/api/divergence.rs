@@ -15,7 +15,8 @@ fn find_marker(file: &Path) -> Option<usize> {
     bytes.windows(MARKER.len()).position(|window| window == MARKER)
 }
 
-/// Sends filler writes until the marker has been checkpointed into the database file and no longer appears in the WAL.
+/// Sends [`FILLER_WRITE`] to `writer` repeatedly, until [`MARKER`] has been checkpointed into the file `database` and
+/// no longer appears in that file's WAL.
 async fn write_until_marker_is_checkpointed(writer: &TestServer, database: &Path) {
     let wal = database.with_extension("sqlite-wal");
     for _ in 0..2000 {

@@ -234,7 +234,8 @@ async fn extension_works_after_backup_load_snapshot_and_boot_import() {
     compile_example_extension(libraries.path());
     let args = ["-extensions-path", libraries.path().to_str().unwrap()];
     let mut cluster = TestCluster::form_with(&args).await;
-    // SQLite's integrity check evaluates the index expression, so it needs the function.
+    // Loading a backup runs SQLite's integrity check, which evaluates this index expression. The check therefore needs
+    // the extension's `twice()` function.
     let created = r#"["CREATE TABLE t(n)", "CREATE INDEX i ON t(twice(n))", "INSERT INTO t VALUES(1), (20)"]"#;
     let created = cluster.nodes[1].post_text("/db/execute", created).await;
     assert!(!created.contains("error"), "{created}");

@@ -1,5 +1,6 @@
-//! Sends hostile SQL and connections to single nodes and clusters with 1 GiB of memory per node. The nodes must keep
-//! serving, and must restart after `kill -9`.
+//! Sends malicious SQL and connections to single nodes and clusters. If the machine allows the tests to create cgroups,
+//! each node is limited to 1 GiB of memory. The nodes must keep serving requests, and must be able to restart after
+//! `kill -9`.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -24,7 +25,8 @@ struct MemoryCgroup {
 }
 
 impl MemoryCgroup {
-    /// Creates a cgroup (v1 or v2). Returns `None` if this machine does not allow that.
+    /// Creates a cgroup (v1 or v2) with a memory limit of [`MEMORY_LIMIT_BYTES`]. Returns `None` if this machine does
+    /// not allow the test to create one.
     fn new(name: &str) -> Option<Self> {
         let roots = [
             ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
@@ -56,7 +58,8 @@ impl Drop for MemoryCgroup {
     }
 }
 
-/// Returns a chain of views, each of which reads the previous view through 80 nested subqueries.
+/// Returns `CREATE VIEW` statements for a chain of 60 views, each of which reads the previous view through 80 nested
+/// subqueries.
 fn deeply_nested_views() -> Vec<String> {
     let (open, close) = ("SELECT max(a) a FROM (".repeat(80), ")".repeat(80));
     let view = |number| format!("CREATE VIEW z{number} AS {open}SELECT a FROM z{}{close}", number - 1);
@@ -105,8 +108,9 @@ async fn attack_memory(node: &TestServer) {
     }
 }
 
-/// Sends the requests that a malicious web site or an unauthenticated client could send, and asserts that they are
-/// rejected. Returns open connections that send nothing or never finish their request.
+/// Sends the requests that a malicious web site or an unauthenticated peer could send, and asserts that they are
+/// rejected. Then opens and returns connections that send nothing or never finish their request, so that the caller can
+/// keep them open.
 async fn attack_ports(node: &TestServer) -> Vec<TcpStream> {
     let image = format!("Host: {}\r\nSec-Fetch-Site: cross-site", node.http);
     for headers in [&image, "Host: other.example\r\nAccept-Language: en"] {
@@ -147,8 +151,9 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
         let response = execute_sql(first, &sql).await;
         rejected += usize::from(response.contains("nested too deeply") || response.contains("long values"));
     }
-    // Two writes hit a limit: the first view that is nested too deeply, and the sum of lengths. The statements that use
-    // the rejected view fail with a different error, because the view does not exist.
+    // Two writes exceed a limit: the first view that is nested too deeply, and the `INSERT` that adds up the lengths of
+    // 40 very long strings. The statements that use the rejected view fail with a different error, because the view
+    // does not exist.
     assert_eq!(rejected, 2);
     for node in nodes {
         let pointer = node.post(
@@ -177,7 +182,8 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
     }
 }
 
-/// Starts `count` nodes, attacks them, kills them all, and restarts them.
+/// Starts a cluster of `count` nodes, runs [`run_all_attacks`] against it, and then kills and restarts all nodes.
+/// Asserts that the restarted cluster still has its data and accepts writes.
 async fn assert_survives_attack(count: usize) {
     let groups: Vec<MemoryCgroup> = (1..=count)
         .filter_map(|number| MemoryCgroup::new(&format!("{count}-{number}")))
@@ -228,7 +234,7 @@ async fn assert_survives_attack(count: usize) {
 
 #[tokio::test]
 async fn node_survives_responses_much_larger_than_their_values() {
-    let Some(group) = MemoryCgroup::new("answers") else {
+    let Some(group) = MemoryCgroup::new("responses") else {
         return;
     };
     let (_temp_dir, dir) = temp_data_dir();
@@ -262,7 +268,7 @@ async fn node_survives_responses_much_larger_than_their_values() {
         (
             "/",
             json!({"statements": vec![";"; 1_100_000]}),
-            "more than 1000000 items",
+            "more than 1000000 array and object items",
         ),
     ] {
         let response = node.post(path, &body.to_string()).await.body;
@@ -271,8 +277,8 @@ async fn node_survives_responses_much_larger_than_their_values() {
     let rows = query_sql(&node, "SELECT count(*) FROM b").await;
     assert!(rows.contains("[[2]]"), "{rows}");
 
-    // Together these rows exceed the read memory limit, so the server must wait until the client has received one row
-    // before it produces the next.
+    // The eight rows of the following query together exceed the node's memory limit for reads, so the server must wait
+    // until the client has received one row before it produces the next.
     execute_sql(&node, "UPDATE b SET x=zeroblob(30000000)").await;
     let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;
     assert!(rows.len() > 8 * 40_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());

@@ -16,7 +16,7 @@ const ENDLESS_ROWS_QUERY: &str =
 
 const NO_RUNNING_QUERIES: &str = r#"{"queries":[]}"#;
 
-/// Sends a query without reading the response.
+/// Sends a `/db/query` request with `body`, and returns the open connection without reading the response.
 async fn start_query(server: &TestServer, body: &str) -> TcpStream {
     let mut socket = TcpStream::connect(&server.http).await.unwrap();
     let length = body.len();
@@ -163,7 +163,7 @@ async fn metrics_use_the_prometheus_format() {
     let server = TestServer::start(&dir, &["-node-id", "n1"]).await;
     server.post_text("/db/execute", r#"["CREATE TABLE m (a)"]"#).await;
     server.post_text("/db/query", r#"["SELECT a FROM m"]"#).await;
-    // The election is counted shortly after the node becomes the leader.
+    // Poll the metrics, because the counter of elections won is incremented shortly after the node becomes the leader.
     let won = |response: &TestResponse| response.body.contains("\nquorlite_raft_elections_won_total 1\n");
     let response = server.wait_for("/metrics", won).await;
     assert_eq!(
@@ -194,7 +194,7 @@ async fn metrics_use_the_prometheus_format() {
             response.body
         );
     }
-    // Every sample must follow the TYPE line of its family.
+    // Every sample must appear after the `# TYPE` line of its metric family.
     let mut family = "";
     for line in response.body.lines() {
         match line.strip_prefix("# TYPE ") {

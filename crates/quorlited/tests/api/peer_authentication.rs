@@ -22,7 +22,7 @@ pub fn write_users_file(temp_dir: &tempfile::TempDir) -> [String; 4] {
     ["-auth", path.to_str().unwrap(), "-join-as", "node"].map(str::to_owned)
 }
 
-/// Asserts that a peer without the cluster secret can open only the join channel.
+/// Asserts that a peer without the cluster secret can open only `Channel::Admission`, the channel for join requests.
 pub async fn assert_unauthenticated_peer_can_only_join(node: &TestServer) {
     let unauthenticated = TcpTransport::new(Duration::from_secs(20), Handle::current, NodeSecrets::default());
     for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
@@ -170,14 +170,15 @@ async fn cluster_secret_appears_only_in_its_own_file() {
     while let Some(path) = paths.pop() {
         match std::fs::read_dir(&path) {
             Ok(entries) => paths.extend(entries.flatten().map(|entry| entry.path())),
-            // Read only the start of each file, because most of a new log segment is empty.
+            // Search only the first 256 KiB of each file, because most of a new log segment is empty.
             Err(_) if path != secret_file => {
                 haystacks.extend(std::fs::read(path).map(|bytes| bytes[..bytes.len().min(1 << 18)].to_vec()))
             }
             Err(_) => {}
         }
     }
-    // In the file, the secret is stored between a header and a checksum. Search for 16 bytes of the secret.
+    // The `secret` file stores the cluster secret between a header and a checksum. Take 16 bytes of the secret, and
+    // search for them in both raw and hexadecimal form.
     let record = std::fs::read(secret_file).unwrap();
     let part = &record[record.len() - 24..][..16];
     let hex: String = part.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -83,7 +83,8 @@ async fn point_reads_are_not_blocked_when_a_previously_fast_query_becomes_slow()
     }
 }
 
-/// Number of concurrent long queries. Without time slicing, this many would starve writes of CPU for seconds.
+/// Number of concurrent long queries in the write latency test. If the server did not share the CPU among queries in
+/// time slices, this many queries would delay writes for seconds.
 const MANY_LONG_QUERIES_COUNT: usize = 200;
 
 /// The limit on p99 write latency while [`MANY_LONG_QUERIES_COUNT`] long queries run. An otherwise idle machine

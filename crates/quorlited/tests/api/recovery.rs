@@ -31,7 +31,7 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
     );
     cluster.nodes.clear();
 
-    // Standard input is empty, so the prompt is not confirmed.
+    // Standard input is empty, so the command receives no confirmation at its prompt and must fail.
     let unconfirmed = Command::new(env!("CARGO_BIN_EXE_quorlited"))
         .args(args)
         .stdin(Stdio::null())
@@ -64,7 +64,8 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
     );
     assert!(dir.join("raft/peers.info").exists() && !dir.join("raft/peers.json").exists());
 
-    // A removed node is rejected when it returns with its old data. It can rejoin with an empty directory.
+    // The recovery removed n2 from the cluster, so n2 is rejected when it tries to join with its old data. It can
+    // rejoin with an empty data directory.
     let mut returned = TestServer::spawn(
         &cluster.dir(1),
         &addresses[1],

@@ -1,4 +1,5 @@
-//! Generates the pages in `docs/reference/` from the code, and fails if a page is stale.
+//! Generates the configuration, CLI, error code and metrics pages in `docs/reference/` from the code, and fails if a
+//! page is out of date.
 //!
 //! The text above [`MARKER`] in each page is written by hand. To regenerate the text below it, run:
 //!
@@ -30,14 +31,15 @@ const SERVER_SUBCOMMANDS: &[&str] = &["backup", "cert", "check", "recover", "res
 const ERROR_CODE_SEARCH_PATTERNS: &[&str] = &[
     "WriteReply::failed(",
     "request_failed(",
-    "reject(index",
+    "reject_write(index",
     "FailureKind::Transaction",
 ];
 
 /// Codes that the state machine returns, but that never appear in the `code` field of an HTTP response.
 const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid", "settings_initialized"];
 
-/// Labels of the metric families that have no samples on a healthy single node.
+/// The metric families that have no samples on a healthy single node, each with the name of its label. These labels are
+/// listed here because the test cannot read them from a sample.
 const UNSAMPLED_LABELS: &[(&str, &str)] = &[
     ("quorlite_raft_follower_lag_entries", "follower"),
     ("quorlite_task_panics_total", "task"),
@@ -125,7 +127,7 @@ async fn metrics_page_is_current() {
         .wait_for("/metrics", |response| response.body.contains("quorlite_archive_"))
         .await;
 
-    // A family is a HELP line, a TYPE line and its samples.
+    // Each metric family consists of a `# HELP` line, a `# TYPE` line and the family's samples.
     let mut rows = BTreeSet::new();
     for family in response.body.split("# HELP ").skip(1) {
         let mut lines = family.lines();
@@ -204,7 +206,9 @@ fn capture_output(program: &Path, arguments: &[&str]) -> String {
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
-/// Lists the label names of a sample such as `name{stage="parse",le="0.1"} 7`, except for the histogram bucket label.
+/// Formats the label names of `sample`, a line such as `name{stage="parse",le="0.1"} 7`, as a comma-separated list. The
+/// histogram bucket label `le` is omitted. If `sample` is `None`, the label of `family` is taken from
+/// [`UNSAMPLED_LABELS`].
 fn format_labels(family: &str, sample: Option<&str>) -> String {
     let Some(sample) = sample else {
         let known = UNSAMPLED_LABELS.iter().find(|(name, _)| *name == family);
@@ -219,8 +223,8 @@ fn format_labels(family: &str, sample: Option<&str>) -> String {
 }
 
 /// Returns the error codes in the source code: the snake-case string literals and string constants on lines that match
-/// [`ERROR_CODE_SEARCH_PATTERNS`]. The source must be searched because error codes are plain strings in replicated
-/// replies, so there is no enum that lists them.
+/// [`ERROR_CODE_SEARCH_PATTERNS`]. The source must be searched because no enum lists the error codes. They are plain
+/// strings in the replies that the state machine produces.
 fn find_error_codes() -> BTreeSet<String> {
     let source: String = ["http", "service", "sqlite", "store"]
         .map(|name| read_sources(&repository_root().join("crates").join(name).join("src")))

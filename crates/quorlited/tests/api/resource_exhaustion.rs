@@ -19,7 +19,7 @@ const INSERT_ROWS: &str =
     r#"["INSERT INTO t(a) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 30000) SELECT x FROM c"]"#;
 /// A write that needs a temporary file for its statement journal, which SQLite uses to roll the statement back.
 const UPDATE_ALL_ROWS: &str = r#"["UPDATE t SET a=a+100000"]"#;
-/// A query that needs a temporary file, because it sorts more data than fits in SQLite's sort memory.
+/// A query that needs a temporary file, because its `DISTINCT` clause collects more data than SQLite keeps in memory.
 const LARGE_SORT_QUERY: &str = "/db/query?q=SELECT+count(*)+FROM+(SELECT+DISTINCT+a+%7C%7C+hex(zeroblob(500))+FROM+t)";
 
 /// Returns whether this machine allows tests to mount file systems.
@@ -58,7 +58,7 @@ async fn temporary_files_are_created_inside_the_data_directory() {
     server.stop().await;
 }
 
-/// A write that fills the disk without exceeding its limit on SQLite VM steps.
+/// A write that fills the disk before it reaches the limit on SQLite virtual machine steps.
 const DISK_FILLING_WRITE: &str = r#"["INSERT INTO b WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT randomblob(100000) FROM c"]"#;
 
 #[tokio::test]
@@ -92,7 +92,8 @@ async fn entry_that_fills_the_disk_blocks_until_it_is_skipped() {
     let rejected = server.post("/db/execute", r#"["INSERT INTO b VALUES(1)"]"#).await;
     assert!(rejected.body.contains("not_appended"), "{}", rejected.body);
 
-    // A restarted node would hit the same entry, and could skip it in the same way.
+    // Skip the entry that fills the disk. Restarting the node would not help, because it would apply the same entry
+    // again.
     let skipped = server.post(&format!("/quorlite/skip?index={index}"), "").await;
     assert_eq!(skipped.status, 200, "{}\n{}", skipped.body, server.log());
     server.wait_ready().await;
@@ -122,7 +123,8 @@ async fn idle_connections_do_not_starve_the_store_of_descriptors() {
     for _ in 0..300 {
         idle.push(TcpStream::connect(&server.http).await.unwrap());
     }
-    // The server closed older connections to accept this one.
+    // Use the newest connection. The server has reached its connection limit, so it closes older idle connections to
+    // accept this one.
     let newest = idle.last_mut().unwrap();
 
     let request = format!(

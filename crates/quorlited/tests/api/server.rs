@@ -20,7 +20,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::ports::free_port;
 
-/// Timeout for every wait in these tests.
+/// The default timeout for waiting on a condition in these tests.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -100,7 +100,7 @@ impl TestServer {
         server
     }
 
-    /// Like [`Self::start_in_shell`], but does not wait.
+    /// Like [`Self::start_in_shell`], but does not wait for the server to become ready.
     pub fn spawn_in_shell(setup: &str, wrapper: &[&str], dir: &Path, args: &[&str]) -> Self {
         let shell = [wrapper, &["sh", "-ec"]].concat();
         let mut command = Command::new(shell[0]);
@@ -217,7 +217,8 @@ impl TestServer {
         self.wait_for("/readyz", |response| response.status == 200).await;
     }
 
-    /// Polls `target` until the response satisfies `predicate`.
+    /// Sends GET requests for `target` until a response satisfies `predicate`, and returns that response. Panics after
+    /// [`TEST_TIMEOUT`].
     pub async fn wait_for(&self, target: &str, predicate: impl Fn(&TestResponse) -> bool) -> TestResponse {
         let deadline = Instant::now() + TEST_TIMEOUT;
         let mut ticker = tokio::time::interval(POLL_INTERVAL);

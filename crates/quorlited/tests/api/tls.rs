@@ -54,8 +54,8 @@ impl Certificates {
         line.split_whitespace().map(|arg| arg.replace('@', dir)).collect()
     }
 
-    /// Returns a TLS client that trusts the CA in the file `{ca}.pem`. If `own` is given, the client presents the
-    /// certificate `{own}.pem`.
+    /// Returns a TLS client that trusts the CA in the file `{ca}.pem`. If `own` is `Some(name)`, the client presents
+    /// the client certificate in the file `{name}.pem`.
     fn make_connector(&self, ca: &str, own: Option<&str>) -> TlsConnector {
         TlsConnector::from(Arc::new(self.client_config(ca, own)))
     }
@@ -113,7 +113,8 @@ impl<'a> SeedNode<'a> {
         }
     }
 
-    /// Asserts that a node with these flags can join and read from the cluster.
+    /// Asserts that a node started with the flags in `line` can join and read from the cluster, and then removes that
+    /// node from the cluster. `line` must set the node ID to `joiner`.
     async fn assert_join_succeeds(&self, line: &str) {
         let line = format!("{line} -join {}", self.server.raft);
         let (_temp_dir, joiner) = spawn_node(&self.certificates.expand_args(&line));
@@ -124,7 +125,7 @@ impl<'a> SeedNode<'a> {
         assert_eq!(removed.status, 200, "{}", removed.body);
     }
 
-    /// Asserts that a node with these flags fails to join, and logs `expected`.
+    /// Asserts that a node started with the flags in `line` fails to join, and that its log contains `expected`.
     async fn assert_join_fails(&self, line: &str, expected: &str) {
         let join = format!("-join {} -join-attempts 3 -join-interval 100ms", self.server.raft);
         let (_temp_dir, mut joiner) = spawn_node(&self.certificates.expand_args(&format!("{line} {join}")));

@@ -75,7 +75,8 @@ async fn transaction_is_aborted_when_its_node_fails() {
             .await
             .contains("error")
     );
-    // The third node owns the transaction, and is killed before the commit.
+    // The transaction begins on the third node, which therefore stores its state. That node is killed before the
+    // commit.
     let token = begin_transaction(&cluster.nodes[2], "concurrent").await;
     let insert = r#"["INSERT INTO t VALUES(1)"]"#;
     let inserted = post_in_transaction(&cluster.nodes[0], &token, "/db/execute", insert).await;

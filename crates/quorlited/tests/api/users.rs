@@ -134,7 +134,7 @@ async fn nodes_bootstrap_as_an_authorized_user() {
 async fn leader_authorizes_forwarded_requests() {
     let mut fixture = AuthFixture::new();
     let leader = fixture.start("n1", USERS_JSON, &[]).await;
-    // The follower's file grants `reader` all permissions, and does not contain `robo`.
+    // The follower's users file grants `reader` all permissions, and does not contain the user `robo`.
     let others = USERS_JSON
         .replace(r#""perms":["query"]"#, r#""perms":["all"]"#)
         .replace("robo", "nobody");
@@ -358,7 +358,7 @@ async fn users_file_is_reloaded_without_a_restart() {
             .status,
         401
     );
-    // An invalid file is ignored, and a metric reports the problem.
+    // If the users file becomes invalid, the node keeps its previous users, and a metric reports the problem.
     let metric = "quorlite_users_file_invalid";
     let authorization = format!("Basic {}", STANDARD.encode("eve:n3w one"));
     let authorization = &[("authorization", authorization.as_str())];
@@ -439,7 +439,8 @@ async fn table_permissions_are_enforced_and_actions_are_audited() {
     assert!(!audit.contains("s3cret") && !audit.contains("wrong"), "{audit}");
 }
 
-/// Runs a subcommand with the given standard input, and returns its output.
+/// Runs the `quorlited` subcommand `arg` with `input` as its standard input. Asserts that it succeeds, and returns its
+/// standard output.
 pub fn run_subcommand(arg: &str, input: &str) -> String {
     let mut child = Command::new(env!("CARGO_BIN_EXE_quorlited"))
         .arg(arg)

@@ -17,7 +17,7 @@ async fn connect_websocket(server: &TestServer) -> Option<Socket> {
     connected.ok().map(|(socket, _)| socket)
 }
 
-/// Sends a message and returns the response, or `None` if the server closes the socket.
+/// Sends a message and returns the response, or `None` if the server closes the socket or does not respond with JSON.
 async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
     socket.send(Message::text(message.to_string())).await.ok()?;
     let response = socket.next().await?.ok()?;
@@ -63,7 +63,7 @@ async fn unauthenticated_sockets_are_limited_and_time_out() {
             "{next:?}"
         );
     }
-    // A value larger than one frame, in both directions.
+    // Send and receive a value that is larger than one WebSocket frame.
     let text = "é".repeat(200_000);
     let response = send_and_receive(
         &mut authenticated,

@@ -75,7 +75,7 @@ fn repository_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// Runs a page, and panics at the first block that fails or prints unexpected output.
+/// Runs the commands of the documentation page `page`. Panics if a block of commands fails or prints unexpected output.
 fn run_workload(page: &str) {
     let blocks = parse_blocks(&fs::read_to_string(repository_root().join(page)).unwrap()).unwrap();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(page.replace('/', "-"));

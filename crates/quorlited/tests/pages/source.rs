@@ -39,13 +39,15 @@ const SED_SCRIPT_MARKER: &str = "<!-- where ";
 #[derive(Default)]
 struct PageParser {
     blocks: Vec<CommandBlock>,
-    /// The last line of text before the next code block, which may be a directive for that block.
+    /// The most recent non-blank line outside a code block. It may be a directive for the next code block, such as
+    /// `<!-- where … -->`.
     previous_line: String,
     /// Whether only blank lines have been seen since the end of a command block.
     follows_commands: bool,
 }
 
-/// Returns the command blocks of a page in order. Fails if a skipped block does not give a reason.
+/// Returns the command blocks of a page in order. Fails if an `sh,ignore` block is not preceded by a `<!-- not run: …
+/// -->` comment that gives the reason.
 pub fn parse_blocks(page: &str) -> Result<Vec<CommandBlock>, String> {
     let mut parser = PageParser::default();
     let mut lines = page.lines().map(str::trim_start);

@@ -20,8 +20,8 @@ use crate::wire::{self, Request, Response};
 use pattern::{Pattern, Placeholders};
 use script::{Exchange, Scenario, Script, TestCase};
 
-/// How many times each query is sent. The server uses one code path for a new statement and another for a statement
-/// that it has executed before, and both must be tested.
+/// How many times each `/db/query` request is sent. The server uses one code path for a new statement and another for a
+/// statement that it has executed before, and both must be tested.
 const QUERY_REPEATS: usize = 3;
 
 #[test]
@@ -143,8 +143,9 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
     Ok(())
 }
 
-/// Returns the placeholder values. `here` is the node under test, and `peer` is a node that is neither `here` nor the
-/// leader. Each node is also available under its ID.
+/// Returns the values of the placeholders that describe the cluster, such as `<leader.raft>`. The prefix `here` refers
+/// to the node under test, `leader` to the leader, and `peer` to a node that is neither of those. A node's ID can also
+/// be used as the prefix, as in `<n1.http>`.
 fn build_placeholders(cluster: &ProcessCluster, here: &NodeProcess, leader: &NodeProcess) -> Placeholders {
     let mut names = Placeholders::new();
     for node in cluster.nodes() {

@@ -23,9 +23,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub struct NodeProcess {
     /// The node ID.
     pub id: String,
-    /// `host:port` of its HTTP API.
+    /// The `host:port` address of the node's HTTP API.
     pub http: String,
-    /// `host:port` of its inter-node port.
+    /// The `host:port` address on which the node accepts connections from other nodes.
     pub raft: String,
     process: Child,
 }
@@ -81,7 +81,7 @@ impl NodeProcess {
         }
     }
 
-    /// Returns one subtree of `/status`.
+    /// Returns the part of the node's `/status` response that `key` selects, e.g. `store.raft.state`.
     pub fn fetch_status(&self, key: &str) -> Result<Value> {
         let response = wire::get(&self.http, &format!("/status?key={key}"))?;
         serde_json::from_slice(&response.body).with_context(|| format!("{key} of /status"))
@@ -93,7 +93,8 @@ impl NodeProcess {
 }
 
 impl ProcessCluster {
-    /// Starts `size` nodes with `flags` and waits until all are ready. On failure, the error includes the node's log.
+    /// Starts `size` nodes with `flags` and waits until all are ready. If a node exits or does not become ready in
+    /// time, the error includes that node's log.
     pub fn start(size: usize, flags: &[String]) -> Result<Self> {
         let root = tempfile::tempdir()?;
         let ports: Vec<u16> = (0..2 * size).map(|_| free_port()).collect();

@@ -1,5 +1,5 @@
-//! A minimal HTTP/1.1 client that sends exactly the bytes it is given. It never follows redirects, retries or
-//! normalizes paths.
+//! A minimal HTTP/1.1 client that sends the method, path, headers and body of a request exactly as they are given. It
+//! never follows redirects, retries requests or normalizes paths.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -16,7 +16,7 @@ pub struct Request<'a> {
     pub method: &'a str,
     /// The path and query string, exactly as they are sent.
     pub target: &'a str,
-    /// Headers that are sent unchanged, before `Host`, `Content-Length` and `Connection`.
+    /// Headers to send unchanged. [`send`] adds `Host`, `Content-Length` and `Connection` headers after them.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: Vec<u8>,
@@ -34,7 +34,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// Returns the first header with this name, ignoring case.
+    /// Returns the value of the first header called `name`, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
             .iter()

@@ -36,7 +36,7 @@ impl Rng {
 struct FakeCluster {
     connection: Connection,
     rng: Rng,
-    /// Requests that will be replayed later.
+    /// Requests that will be replayed later, each as a flag that marks it as a write, and its statements.
     delayed: Vec<(bool, Value)>,
     is_faulty: bool,
 }

@@ -105,8 +105,8 @@ fn overwriting_a_scanned_commit_is_classified_as_unknown() {
     let file = File::open(&path).unwrap();
     let mut wal = WalTracker::scan(&file).unwrap();
     assert_eq!(Some(&wal.committed_frames()), ends.last());
-    // A scan does not remember where the last commit starts, so overwriting that commit is classified as `Unknown`, and
-    // the commit cannot be reverted.
+    // A scan does not record where the last commit starts. Overwriting that commit is therefore classified as
+    // `Unknown`, and the commit cannot be reverted.
     let frame_bytes = FRAME_HEADER_BYTES + 4096;
     let at = HEADER_BYTES as usize + frame_bytes * (wal.committed_frames() as usize - 1);
     let mut other = bytes[at..at + FRAME_HEADER_BYTES].to_vec();

@@ -6,17 +6,19 @@
 //!  forwarded   leader ══ rows ══► Encoder ──► complete or streaming body               (render)
 //! ```
 //!
-//! A read is first tried inline, which avoids a thread switch for queries such as a primary key lookup. If it runs too
-//! long or its result exceeds one chunk, the attempt is discarded and the read restarts on its own thread.
+//! A read is first tried inline, on the calling thread, which avoids a thread switch for queries such as a primary key
+//! lookup. If it runs too long or its result exceeds one chunk, the attempt is discarded and the read restarts on its
+//! own thread.
 //!
 //! Invariants:
-//! * At most [`CHUNKS_MAX`] chunks are buffered for the client (D12). When the buffer is full, the read waits for a
-//!   bounded time and lets other reads run (D10).
-//! * The rest of the result for a slower client is spilled to a file. The read releases its snapshot unless the file
-//!   fills up.
+//!
+//! * At most [`CHUNKS_MAX`] chunks, plus the final chunk, are buffered for the client (invariant D12). When the buffer
+//!   is full, the read waits for a bounded time and lets other reads run (invariant D10).
+//! * If the client is still not keeping up after that time, the rest of the result is spilled to a temporary file. The
+//!   read can then finish and release its SQLite snapshot without waiting for the client, unless the file fills up.
 //! * A truncated body always ends with an error, so it cannot be mistaken for a complete body.
-//! * A large row is charged to the read memory budget from before it is encoded until the client consumes it
-//!   ([`MeteredEncoder`]).
+//! * A large row counts toward the node's memory limit for reads from just before it is encoded until the client
+//!   consumes it ([`MeteredEncoder`]).
 //! * Dropping a body cancels its read.
 
 pub mod queries;
@@ -50,10 +52,12 @@ use crate::{Backend, Caller, Service, authorize};
 #[cfg(test)]
 mod tests;
 
-/// Target chunk size: large enough to amortize the cost of sending, and small enough that the first row arrives early.
+/// Target size in bytes of each chunk of a response body. It is large enough to amortize the cost of sending a chunk,
+/// and small enough that the first row arrives early.
 pub const CHUNK_BYTES: usize = 32 * 1024;
 
-/// Maximum number of chunks buffered for the client. The read waits while the channel is full.
+/// Maximum number of chunks that are buffered for the client, not counting the final chunk. The read waits while this
+/// buffer is full.
 pub const CHUNKS_MAX: usize = 4;
 
 /// Maximum number of reader threads. The rest of Tokio's blocking pool (512 threads by default) is left for snapshots,
@@ -90,7 +94,8 @@ pub(crate) async fn run<E: ResultEncoder>(
 ) -> Result<ResponseBody, Error> {
     let mut inline_sink = SingleChunkSink(encoder());
     if !try_run_inline(service, backend, &query, &mut inline_sink) {
-        // Boxed to keep the future of the common case small.
+        // Box the future for a threaded read, so that it does not enlarge this function's future in the common, inline
+        // case.
         return Box::pin(thread::run(service, backend, query, MeteredEncoder::new(encoder()))).await;
     }
     let elapsed = query.caller.started_at.elapsed();
@@ -130,7 +135,7 @@ fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_
             let mut sink = StopTrackingSink { sink, is_full: false };
             let cancel = QueryCancelToken::new();
             if let Err(error) = run_query(&backend.node, &query.statements, &query.options, &mut sink, &cancel) {
-                // The error is the last event, so it does not matter whether the sink stops here.
+                // The error is the last thing that is passed to the sink, so ignore whether the sink requests a stop.
                 let _ = sink.end(ResultEnd::Failed(error.to_string()), Duration::ZERO);
             }
             !sink.is_full
@@ -225,8 +230,9 @@ pub struct ReadLimits {
     pub count_max: usize,
     /// Maximum number of read connections; 0 means no limit. Additional reads wait without occupying a thread.
     pub readers_max: usize,
-    /// How long a client may go without consuming data before its response is aborted. After a read has waited a sixth
-    /// of this time in total, it spills the rest of its result to a file and releases its snapshot (D10).
+    /// How long a client may go without consuming data before its response is aborted. Once a read has waited for its
+    /// client for a total of one sixth of this time, it writes the rest of its result to a temporary file, so that it
+    /// can release its SQLite snapshot (invariant D10).
     pub stall_timeout: Duration,
     /// Whether reads run on their own threads or, in the simulator, on the calling thread.
     pub runner: Runner,
@@ -270,7 +276,7 @@ impl Reads {
 pub(crate) enum AdmissionError {
     /// The read's own deadline expired first.
     DeadlineExceeded,
-    /// No thread became available in time.
+    /// No thread became available within [`ADMISSION_TIMEOUT`].
     Busy,
 }
 
@@ -314,10 +320,10 @@ impl fmt::Debug for ResponseBody {
 /// Encodes the results of a read into a buffer. The caller removes encoded bytes with [`Self::take`] and sends them to
 /// the client, after which the encoder can no longer change them.
 pub trait ResultEncoder: RowSink + Sized + 'static {
-    /// Returns the number of encoded bytes that have not been taken.
+    /// Returns the number of encoded bytes that have not yet been removed with [`Self::take`].
     fn pending_bytes(&self) -> usize;
-    /// Returns an upper bound on the encoded size of `cells` as the next row. Escaping and indentation can make this
-    /// many times the raw size.
+    /// Returns an upper bound on the number of bytes that encoding `cells` as the next row would produce. Escaping and
+    /// indentation can make the encoded row many times larger than its values.
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize;
     /// Reserves buffer capacity for `bytes` additional bytes, so that the buffer is not reallocated repeatedly while a
     /// large row is encoded.
@@ -351,7 +357,7 @@ impl ResultEncoder for RowEncoder {
     }
 
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // The row and each cell take a 1-byte tag and a varint of up to 10 bytes.
+        // The row itself and each of its cells add a 1-byte tag and a varint of up to 10 bytes.
         total_value_bytes(cells) + 11 * (cells.len() + 1)
     }
 
@@ -369,10 +375,10 @@ impl ResultEncoder for RowEncoder {
     }
 }
 
-/// A row is charged to the read memory budget only if its values total at least this many bytes.
+/// A row counts toward the node's memory limit for reads only if its values total at least this many bytes.
 const METERED_ROW_BYTES_MIN: usize = 4096;
 
-/// Upper bound on the bytes of memory that an encoder uses per byte of column names and types. The factor is high
+/// Upper bound on an encoder's memory use, in bytes per byte of column metadata (names and types). The factor is high
 /// because encoders escape and copy these strings.
 pub const ENCODER_BYTES_PER_COLUMN_BYTE: usize = 20;
 
@@ -380,13 +386,14 @@ fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
     cells.iter().map(CellRef::bytes).sum()
 }
 
-/// An encoder that reserves read memory for columns and large rows before it encodes them. If a reservation fails, the
-/// statement fails and its remaining rows are dropped.
+/// An encoder that reserves memory for column descriptions and large rows before it encodes them, so that they count
+/// toward the node's memory limit for reads. If a reservation fails, the statement fails and its remaining rows are
+/// dropped.
 struct MeteredEncoder<E> {
     encoder: E,
     columns_memory: MemoryReservation,
-    /// The reservation for the bytes that are still in the encoder's buffer. After taking those bytes, the caller must
-    /// reserve memory for them with [`into_reserved_bytes`].
+    /// The memory reserved for a large row that is still in the encoder's buffer. [`ResultEncoder::take`] releases this
+    /// reservation, so its caller must reserve memory for the returned bytes with [`into_reserved_bytes`].
     pending_memory: MemoryReservation,
     /// The current statement's error, set when a memory reservation fails.
     memory_error: Option<String>,
@@ -460,11 +467,13 @@ impl<E: ResultEncoder> ResultEncoder for MeteredEncoder<E> {
     }
 }
 
-/// Re-encodes the rows that the leader sent for a forwarded read, using `encoder`, at the pace at which the client
-/// consumes them. A `bytes_max` of 0 means no size limit. Returns as soon as the response is complete or its first
-/// chunk is full, so nothing has been sent to the client if this function fails.
+/// Converts `rows`, which the leader sent for a forwarded read, to the client's format with `encoder`. The rows are
+/// converted only as fast as the client consumes them. `bytes_max` limits the size of the response, and 0 means no
+/// limit. Returns as soon as the response is complete or its first chunk is full, so nothing has been sent to the
+/// client if this function fails.
 ///
-/// Chunks end at the same rows as for a local read, so the response is identical byte for byte.
+/// Chunks end at the same rows as they would for a local read, so the response is identical to a local read's response,
+/// byte for byte.
 pub(crate) async fn render<E: ResultEncoder>(
     rows: ResponseBody,
     encoder: E,
@@ -504,7 +513,7 @@ struct RemoteRowRenderer<E> {
     /// column names in every row.
     unread: Bytes,
     rows: Option<BodyStream>,
-    /// `None` once all rows have been converted.
+    /// The sink that encodes the rows for the client, or `None` once all rows have been converted.
     sink: Option<ChunkingSink<E>>,
     /// Total size of the chunks produced so far.
     bytes: u64,
@@ -519,8 +528,9 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
         };
         let chunk = loop {
             let mut rest = &self.unread[..];
-            // Report an eighth of the real size to `run_cpu_bound`, so that chunks of normal size are converted inline.
-            // Only a chunk that contains a large row exceeds `INLINE_BYTES_MAX`.
+            // Report an eighth of the real input size to `run_cpu_bound`, so that input chunks of normal size are
+            // converted inline. The reported size exceeds `INLINE_BYTES_MAX` only for unusually large input, such as a
+            // chunk that contains a large row.
             let replayed = run_cpu_bound(rest.len() as u64 / 8, || replay_resumable(&mut rest, &mut sink));
             match replayed.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))? {
                 ReplayProgress::More => {
@@ -529,11 +539,13 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
                     self.unread = self.receive_rows().await?;
                 }
                 ReplayProgress::Stopped if std::mem::take(&mut sink.is_full) => {
-                    // If `rest` is empty, this releases the underlying buffer.
+                    // Keep only the rows that have not been converted yet. If there are none, this frees the underlying
+                    // buffer.
                     self.unread = self.unread.slice_ref(rest);
                     break self.sink.insert(sink).encoder.take();
                 }
-                // The encoder stopped the replay, and `finish` returns the reason.
+                // The encoder stopped the conversion, e.g. because it could not encode a value. `finish` returns the
+                // encoder's error.
                 ReplayProgress::Stopped => break sink.encoder.finish(ReadEnd::default())?,
                 ReplayProgress::Ended(end) => break sink.encoder.finish(end)?,
             }
@@ -560,7 +572,7 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
 /// A sink that pauses the decoding of the leader's rows (`replay_resumable`) whenever an output chunk is full.
 struct ChunkingSink<E> {
     encoder: MeteredEncoder<E>,
-    /// Whether the replay last stopped because the chunk was full, as opposed to being stopped by the encoder.
+    /// Whether decoding last stopped because the output chunk was full, and not because the encoder stopped it.
     is_full: bool,
 }
 
@@ -591,11 +603,13 @@ impl<E: ResultEncoder> RowSink for ChunkingSink<E> {
 }
 
 impl Service {
-    /// Runs `statements` on the local database without any consistency check, even if there is no leader. Blocks.
+    /// Runs `statements` on the local database without enforcing any consistency level, so it works even if there is no
+    /// leader. Blocks the calling thread.
     ///
     /// # Errors
     ///
-    /// Statement errors are passed to `sink`. Only other errors are returned.
+    /// The error of an individual statement is passed to `sink`. This method returns an error only if the read as a
+    /// whole fails, e.g. because the store is not open.
     pub fn query_local(
         &self,
         statements: &[Statement],
@@ -632,7 +646,8 @@ impl Service {
         result.await.map_err(|_| thread_exited_error())?.map_err(read_error)
     }
 
-    /// Checks the syntax of `statements` independently of the schema. Returns the statements and one result for each.
+    /// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
+    /// the statements, and one result for each of them.
     pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
         let node = self.backend()?.node.clone();
         let checked = tokio::task::spawn_blocking(move || {
@@ -651,7 +666,7 @@ impl Service {
     pub async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
         // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
-        // leader itself, so the returned flag is ignored.
+        // leader itself, so ignore the return value, which reports whether it is.
         self.wait_and_check_leadership(caller).await?;
         let node = self.backend()?.node.clone();
         let linearizable = ReadRequest {
@@ -697,7 +712,8 @@ fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<Syn
         SqlClass::Empty => SyntaxCheck::Empty,
         SqlClass::Read | SqlClass::Write | SqlClass::Forbidden(_) => SyntaxCheck::Valid,
         SqlClass::Unprepared(error) if is_syntax_error(&error.message) => SyntaxCheck::Invalid(error.message),
-        // The syntax is valid, but the statement refers to something that does not exist.
+        // The statement could not be prepared for a reason other than its syntax, e.g. because it refers to a table
+        // that does not exist.
         SqlClass::Unprepared(_) => SyntaxCheck::Valid,
     };
     Ok(statements.iter().map(syntax).collect())
@@ -717,13 +733,14 @@ pub(crate) enum ExecutionPath {
     Log,
 }
 
-/// Determines from the local schema whether `statements` can run on read connections or must go through the log.
-/// Blocks.
+/// Determines from the local schema whether `statements` can run on read connections or must go through the Raft log.
+/// Blocks the calling thread.
 pub(crate) fn classify_execution_path(node: &Node, statements: &[Statement]) -> Result<ExecutionPath, sqlite::Error> {
     let readers = node.readers();
     let reader = readers.check_out(Duration::MAX)?;
     let is_read = |statement: &Statement| match reader.classify(&statement.sql) {
-        // A forbidden statement fails with the same error on either path.
+        // A forbidden statement fails with the same error on a read connection as it would through the log, so treat it
+        // as a read.
         SqlClass::Empty | SqlClass::Read | SqlClass::Forbidden(_) => true,
         SqlClass::Write | SqlClass::Unprepared(_) => false,
     };
@@ -743,7 +760,9 @@ pub(crate) fn are_short_reads(node: &Node, runner: Runner, statements: &[Stateme
     }
 }
 
-/// Runs reads and passes their results, including statement errors, to `sink`. Only other errors are returned. Blocks.
+/// Runs `statements` on a read connection, and passes their results to `sink`, including the errors of individual
+/// statements. Returns an error only if the read as a whole fails, e.g. because no connection is available or the read
+/// is canceled. Blocks the calling thread.
 fn run_query(
     node: &Node,
     statements: &[Statement],

@@ -1,7 +1,7 @@
 //! Tracks the reads in progress on this node, cancels them on request, and logs slow statements.
 //!
 //! A read is registered when it starts waiting for a reader thread, and stays registered until that thread finishes.
-//! Reads that complete inline are never registered.
+//! Short reads that complete on the calling thread, without a reader thread, are never registered.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -139,13 +139,15 @@ impl Drop for QueryRegistration {
 }
 
 impl Service {
-    /// Returns whether the slow query log is enabled and `time` reaches its threshold.
+    /// Returns whether the slow query log is enabled and the execution time `time` is at least the slow query
+    /// threshold.
     pub(crate) fn is_slow(&self, time: Duration) -> bool {
         let threshold = self.options().slow_query_threshold;
         !threshold.is_zero() && time >= threshold
     }
 
-    /// Logs slow statements on a blocking thread. `time` is their total execution time.
+    /// Logs `statements` as slow, in the background on a thread of Tokio's blocking pool. `time` is their total
+    /// execution time.
     pub(crate) fn log_slow_in_background(
         &self,
         backend: &Backend,

@@ -83,7 +83,8 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
         last = chunks.next().await;
     }
     assert_eq!(last.unwrap().unwrap_err().0, "result exceeds the limit of 50000 bytes");
-    // A forwarded read is not limited, because the forwarding node enforces its own limit.
+    // The size limit does not apply to a read that another node forwarded, because the forwarding node enforces its own
+    // limit.
     let forwarding_caller = Caller::internal(TEST_TIMEOUT);
     let forwarded_query = service.query(
         &forwarding_caller,

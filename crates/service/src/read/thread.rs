@@ -5,9 +5,10 @@
 //!                                                                └─ SpillFile, for a slow client ──┘
 //! ```
 //!
-//! A read that waits for its client keeps a SQLite snapshot open. To bound that time, a read that has waited too long
-//! spills: it writes the rest of its result to a temporary file, releases the snapshot, and then sends the file at the
-//! client's pace.
+//! A read that waits for its client keeps a SQLite snapshot open. To limit that time, a read that has waited too long
+//! *spills*: it writes the rest of its result to a temporary file, releases the snapshot, and then sends the file as
+//! fast as the client accepts it. If the result does not fit in the file, the snapshot stays open while the file is
+//! sent.
 
 use std::io::{self, Read, Seek, Write};
 use std::mem;
@@ -42,14 +43,15 @@ use crate::{Backend, Service};
 /// ([`read::ReadLimits::stall_timeout`]) divided by this value.
 const STALL_TIMEOUT_DIVISOR_FOR_SPILL: u32 = 6;
 
-/// The capacity of a spill file, in bytes per millisecond of the stall timeout. A longer timeout allows a larger file.
+/// A spill file may hold this many bytes for each millisecond of [`read::ReadLimits::stall_timeout`], so a longer
+/// timeout allows a larger file.
 const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 
-/// Minimum size of a chunk that counts as large. Only one large chunk per read is buffered at a time, because buffered
-/// chunks count against the read memory budget.
+/// A chunk of at least this many bytes counts as large. A read buffers only one large chunk at a time, because buffered
+/// chunks count toward the node's memory limit for reads.
 const LARGE_CHUNK_BYTES_MIN: usize = 1 << 20;
 
-/// The error message for a stalled client.
+/// The error message for a client that has stopped reading its response.
 const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read the response";
 
 /// Runs `query` on a reader thread. Returns as soon as the response is complete or its first chunk is full.
@@ -299,7 +301,7 @@ impl BodySender {
 
     /// Starts streaming the response with its first chunk.
     fn start_streaming(start: oneshot::Sender<ResponseStart>, first: Bytes) -> SenderState {
-        // One extra slot for the final chunk or an error.
+        // Give the channel one extra slot, which is reserved for the final chunk or an error.
         let (tx, rx) = mpsc::channel(CHUNKS_MAX + 1);
         let Ok(last_permit) = tx.clone().try_reserve_owned() else {
             return SenderState::Ended;
@@ -312,8 +314,9 @@ impl BodySender {
         }
     }
 
-    /// Sends a chunk. While the channel is full, this read waits and gives up its scheduler slot so that other reads
-    /// can run (D10).
+    /// Sends a chunk to the client. While the channel is full, this read waits. It gives up its slot in the read
+    /// scheduler, which limits how many reads run at a time, so that other reads can run in the meantime (invariant
+    /// D10).
     ///
     /// # Errors
     ///
@@ -338,12 +341,13 @@ impl BodySender {
         })
     }
 
-    /// Returns how much longer the read may wait for its client before it spills.
+    /// Returns how much longer the read may wait for its client before it starts writing its result to a spill file.
     fn time_until_spill(&self) -> Duration {
         (self.stall_timeout / STALL_TIMEOUT_DIVISOR_FOR_SPILL).saturating_sub(self.waited)
     }
 
-    /// Waits until the client has drained the channel or disconnected. Returns false after `timeout`.
+    /// Waits until the client has consumed all chunks in the channel or has disconnected. Returns false if neither
+    /// happens within `timeout`.
     fn wait_until_empty(&self, tx: &mpsc::Sender<BodyChunk>, timeout: Duration) -> bool {
         let emptied = async { tokio::time::timeout(timeout, tx.reserve_many(CHUNKS_MAX)).await };
         self.runtime.block_on(emptied).is_ok()
@@ -447,9 +451,9 @@ impl Drop for CancelOnDrop {
 
 /// A temporary file that buffers the rest of a response for a slow client.
 ///
-/// The file is unlinked, and is created in the database directory because the free space of that disk is monitored.
-/// Each chunk is stored with a length prefix so that it is sent with its original boundaries: the receiver decodes each
-/// chunk independently, so a row must not span two chunks.
+/// The file is unlinked, so it disappears when it is closed. It is created in the database directory, because the node
+/// monitors the free space of that disk. Each chunk is stored with a length prefix so that it is sent with its original
+/// boundaries: the receiver decodes each chunk independently, so a row must not span two chunks.
 struct SpillFile {
     file: TemporaryFile,
     dir: PathBuf,

@@ -132,7 +132,8 @@ async fn transaction_is_aborted_after_owner_restarts() {
     let client = Client::start(test_options()).await;
     let token = client.begin(SessionMode::Deferred).await;
     client.run_statement(token, INSERT_SQL).await.unwrap();
-    // Simulate a restart, after which only the log knows the outcome.
+    // Simulate a restart by removing the node's open transactions. The outcome can then be determined only through the
+    // log.
     client.service().sessions().lock_table().open.clear();
     let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
     assert_eq!(error.kind(), FailureKind::TransactionAborted);
@@ -149,7 +150,8 @@ async fn rollback_after_commit_fails() {
     client.commit(token).await.unwrap();
     let error = client.service().rollback(&client.caller, token).await.unwrap_err();
     assert!(error.to_string().contains("already committed"), "{error}");
-    // Simulate a restart, after which only the log knows the outcome.
+    // Simulate a restart by clearing the node's cached outcomes. The outcome can then be determined only through the
+    // log.
     client.service().sessions().lock_table().ended.clear();
     let error = client.service().rollback(&client.caller, token).await.unwrap_err();
     assert!(error.to_string().contains("already committed"), "{error}");

@@ -290,7 +290,8 @@ fn verification_detects_inconsistent_index() {
     let intact = fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap();
     let defensive = rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
     fixture.writer.set_db_config(defensive, false).unwrap();
-    // Hide the index while the table changes.
+    // Remove the index from the schema while the table is updated, then restore it, so that the index no longer matches
+    // the table.
     let hidden = "PRAGMA writable_schema=ON; DELETE FROM sqlite_schema WHERE name='i'; PRAGMA writable_schema=RESET";
     let root: i64 = fixture
         .writer
@@ -314,8 +315,8 @@ fn verification_detects_inconsistent_index() {
     );
 }
 
-/// Verifies a database with virtual tables before and after `corrupt_sql` modifies a shadow table directly, as a
-/// misplaced page would.
+/// Creates a database with virtual tables, and returns its verification results from before and after running
+/// `corrupt_sql`. That SQL modifies a shadow table directly, to simulate a page that was written to the wrong location.
 fn verify_before_and_after(corrupt_sql: &str) -> (VerificationResult, VerificationResult) {
     let fixture = Fixture::new(
         "CREATE VIRTUAL TABLE box USING rtree(id, low, high); INSERT INTO box VALUES(1, 2, 3);

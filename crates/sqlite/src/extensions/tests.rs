@@ -10,7 +10,7 @@ fn all_built_in_extensions() -> Extensions {
     Extensions::new(BuiltIn::ALL.iter().copied().map(LocalExtension::BuiltIn).collect())
 }
 
-/// Opens a connection with a fixed random seed.
+/// Opens a connection with all built-in extensions and a random number generator that has a fixed seed.
 fn open_connection() -> Connection {
     let connection = Connection::open_in_memory().unwrap();
     let random = parking_lot::Mutex::new(ChaCha8Rng::seed_from_u64(1));
@@ -81,8 +81,8 @@ fn uuid_is_determined_by_the_seed() {
     assert_eq!((uuid.len(), &uuid[14..15]), (36, "4"));
 }
 
-/// The last bits of the distance would differ between platforms if the compiler used fused multiply-add or reordered
-/// the additions.
+/// Checks that `vec_distance_l2` matches a plain sequential computation bit for bit. The last bits of the distance
+/// would differ between platforms if the C compiler used fused multiply-add or reordered the additions.
 #[test]
 fn vector_distance_is_bit_exact() {
     let connection = open_connection();

@@ -113,11 +113,11 @@ unsafe extern "C" fn on_update(
     }
 }
 
-/// Enables or disables counting of the text and BLOB bytes that a statement adds to and removes from rows, for the
-/// write's byte budget.
+/// Enables or disables counting of the text and BLOB bytes that a statement adds to and removes from rows. The net
+/// amount is charged against the limit on how many bytes a write may add.
 ///
-/// Enable counting only while a statement runs, because SQLite prepares statements differently when a preupdate hook is
-/// installed.
+/// Enable counting only while a statement runs, and not while it is being prepared, because SQLite prepares statements
+/// differently when a preupdate hook is installed.
 pub(crate) fn set_byte_counting(connection: &Connection, context: &WriterContext, is_on: bool) {
     context.counts_bytes.store(is_on, Relaxed);
     install_preupdate_hook(connection, context);
@@ -153,8 +153,9 @@ unsafe extern "C" fn on_preupdate(
     // and both names are NUL-terminated.
     unsafe {
         let context = &*data.cast::<WriterContext>();
-        // SQLite copies rows for this hook, and not every replica installs the hook. The copies must therefore not
-        // count toward the statement's limit on large values (D3).
+        // SQLite copies row values for this hook, and not every replica installs the hook. The copies must therefore
+        // not count toward the statement's limit on large values, or the statement could fail on some replicas only
+        // (invariant D3).
         limits::without_value_tracking(|| {
             if context.counts_bytes.load(Relaxed) {
                 let added = match operation {
@@ -231,7 +232,7 @@ unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> 
         for column in 0..count {
             let mut value = ptr::null_mut();
             match values(db, column, &raw mut value) {
-                // A virtual generated column.
+                // `SQLITE_RANGE` indicates a virtual generated column, which has no stored value.
                 ffi::SQLITE_RANGE => {}
                 ffi::SQLITE_OK if !value.is_null() => cells.push(borrow_value(value)),
                 _ => cells.push(CellRef::Null),
@@ -358,11 +359,13 @@ struct AllocatorMethods {
     size: AllocationSizeFn,
 }
 
-/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits`]) and to record failed allocations, which are
-/// node failures and not statement results (D4).
+/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits`]) and to record failed allocations. A failed
+/// allocation depends on the node, so it must be treated as a node failure and not as the statement's result (invariant
+/// D4).
 ///
 /// SQLite also returns `SQLITE_NOMEM` when no allocation has failed, e.g. for a request above 2 GiB and for some
-/// malformed virtual tables. Those errors are deterministic results. The recorded failure distinguishes the two cases.
+/// malformed virtual tables. Those errors are deterministic results. Callers distinguish the two cases by whether a
+/// failure was recorded.
 ///
 /// The allocator cannot be replaced once SQLite is initialized, so call this function before the first connection is
 /// opened.
@@ -375,8 +378,8 @@ pub(super) fn install_allocator() {
         libc::mallopt(libc::M_TRIM_THRESHOLD, ARENA_FREE_BYTES_MAX);
         libc::mallopt(libc::M_MMAP_THRESHOLD, ARENA_FREE_BYTES_MAX);
     }
-    // SAFETY: both options take a pointer to the methods, which SQLite copies. Once SQLite is initialized, it rejects
-    // both options.
+    // SAFETY: `SQLITE_CONFIG_GETMALLOC` and `SQLITE_CONFIG_MALLOC` both take a pointer to a `sqlite3_mem_methods`, and
+    // SQLite copies the struct instead of keeping the pointer. Once SQLite is initialized, it rejects both options.
     unsafe {
         let mut methods = MaybeUninit::<ffi::sqlite3_mem_methods>::zeroed().assume_init();
         let code = ffi::sqlite3_config(ffi::SQLITE_CONFIG_GETMALLOC, &raw mut methods);
@@ -418,7 +421,8 @@ unsafe extern "C" fn tracked_allocate(bytes: c_int) -> *mut c_void {
     memory
 }
 
-/// Resizes an allocation. The old block is counted until the new block exists, because both may be in memory together.
+/// Resizes an allocation. The old block stays charged to the memory limits until the new block has been allocated,
+/// because both blocks may exist at the same time.
 unsafe extern "C" fn tracked_reallocate(old: *mut c_void, bytes: c_int) -> *mut c_void {
     let Some(original) = DEFAULT_ALLOCATOR.get() else {
         return ptr::null_mut();
@@ -447,7 +451,8 @@ unsafe extern "C" fn tracked_free(memory: *mut c_void) {
     }
 }
 
-/// Records an allocation of `bytes`. `memory` is null if the allocation failed.
+/// Records the outcome of an attempt to allocate `bytes` bytes. If `memory` is null, the allocation failed: the bytes
+/// that were charged for it are released, and the failure is recorded on this thread.
 fn record_allocation(memory: *mut c_void, bytes: usize) {
     if !memory.is_null() {
         return limits::record_allocation(memory as usize, bytes);
@@ -543,8 +548,9 @@ pub(crate) fn load_extension(connection: &Connection, path: &Path) -> Result<(),
 pub(crate) fn install_sqlite_vec(connection: &Connection) -> Result<(), Error> {
     let init: unsafe extern "C" fn() = sqlite_vec::sqlite3_vec_init;
     let mut message = ptr::null_mut();
-    // SAFETY: the crate declares the entry point without arguments, but its C signature is `ExtensionInit`. A
-    // statically linked extension ignores the last argument. The message must be freed with `sqlite3_free`.
+    // SAFETY: the `sqlite_vec` crate declares the entry point without arguments, but its C signature is
+    // `ExtensionInit`. A statically linked extension ignores the last argument. The error message must be freed with
+    // `sqlite3_free`.
     let (code, message) = unsafe {
         let init = mem::transmute::<unsafe extern "C" fn(), ExtensionInit>(init);
         let code = init(connection.handle(), &raw mut message, ptr::null());
@@ -577,8 +583,8 @@ const INDEX_FRAMES_PER_REGION: u64 = 4096;
 /// Number of 32-bit header words that precede the frame entries in the first WAL index region.
 const INDEX_PREAMBLE_WORDS: u64 = 34;
 
-/// Returns SQLite's already open file for the connection's database or WAL, as selected by the file control
-/// `operation`.
+/// Returns the `sqlite3_file` that the connection has open for its database or WAL, or `None` if that file is not open.
+/// `operation` is the file control opcode that selects the file.
 ///
 /// Opening and closing a second descriptor for the file would release SQLite's POSIX locks. Using SQLite's file also
 /// means that the VFS records any failures.

@@ -1,19 +1,20 @@
-//! The file methods of Quorlite's VFS. Each method applies fault injection, calls SQLite's unix VFS, and records any
-//! failure.
+//! The file methods of Quorlite's VFS. They forward to SQLite's unix VFS, and add fault injection and failure
+//! recording.
 //!
 //! ```text
 //!  File │ methods │ state │        followed, in the same allocation, by the unix VFS's file
 //! ```
 //!
 //! Invariants:
-//! * Every failed read, write, truncate, fsync, stat or shared-memory call is recorded on the calling thread, so that
-//!   the caller can distinguish a node failure from a statement's error (D4).
-//! * After an fsync of a file has failed, all later fsyncs of that file fail (D5).
+//!
+//! * Every failed read, write, truncate, fsync, stat, or shared-memory map or lock call is recorded on the calling
+//!   thread, so that the caller can distinguish a node failure from a statement's error (invariant D4).
+//! * After an fsync of a file has failed, all later fsyncs of that file fail (invariant D5).
 //! * The first fsync of a file also syncs the file's directory, and fails if the directory sync fails. SQLite's own
 //!   directory sync for a new WAL or journal ignores errors, so it is compiled out (`SQLITE_DISABLE_DIRSYNC`). The
 //!   `vfs` module syncs the directory after deletions.
-//! * Before a checkpoint copies WAL frames into the writer's database, their number is durably recorded as the *WAL
-//!   floor*. If any of those frames is later lost, the node detects the corruption at startup (D7).
+//! * Before a checkpoint copies WAL frames into the writer's database, the number of frames is durably recorded as the
+//!   *WAL floor*. If any of those frames is later lost, the node detects the corruption at startup (invariant D7).
 //! * The WAL index is read only while SQLite has it mapped for this file, which `shm_map` and `shm_unmap` track.
 #![allow(unsafe_code)]
 
@@ -40,13 +41,15 @@ pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
 pub(super) const INDEX_REGION_BYTES: c_int = 32 * 1024;
 /// Size of one copy of the WAL index header, in 32-bit words.
 const INDEX_HEADER_WORDS: usize = 12;
-/// Word offset of the number of committed frames.
+/// Position in the WAL index, in 32-bit words, of the field that counts the committed frames (`mxFrame`).
 const INDEX_FRAMES_WORD: usize = 4;
-/// Word offset of the number of frames that checkpoints have copied.
+/// Position in the WAL index, in 32-bit words, of the field that counts the frames that checkpoints have copied
+/// (`nBackfill`).
 const INDEX_BACKFILLED_WORD: usize = 2 * INDEX_HEADER_WORDS;
-/// Byte offset of the WAL salts.
+/// Position in the WAL index, in bytes, of the WAL salts.
 const INDEX_SALTS_OFFSET: usize = 32;
-/// Byte offset of the maximum number of frames that the current checkpoint will copy.
+/// Position in the WAL index, in bytes, of the field that contains the last frame that the current checkpoint will try
+/// to copy (`nBackfillAttempted`).
 const INDEX_ATTEMPTED_OFFSET: usize = 128;
 
 /// Bytes written to a temporary file before its first fsync.
@@ -83,7 +86,7 @@ struct File {
 
 /// The information needed to wrap a newly opened file.
 pub(super) struct OpenedFile {
-    /// `None` for a temporary file.
+    /// Path of the file, or `None` for a temporary file.
     pub(super) path: Option<PathBuf>,
     /// The generated name, if this is a temporary file.
     pub(super) temporary: Option<TemporaryName>,
@@ -252,8 +255,8 @@ impl FileState {
         code
     }
 
-    /// Claims the disk space needed to extend the file to `end` bytes. Returns false if the file would grow into the
-    /// disk space that the node keeps in reserve.
+    /// Checks that there is enough disk space to extend the file to `end` bytes, and records the new size if so.
+    /// Returns false if the file would grow into the disk space that is reserved for the Raft log.
     fn try_grow(&self, end: u64) -> bool {
         let Some(more) = end.checked_sub(self.size.get()).filter(|more| *more > 0) else {
             return true;
@@ -344,8 +347,9 @@ unsafe extern "C" fn write(
         }
         let code = match state.injected_fault_action(|injector, path| injector.on_write(path, offset as u64, data)) {
             FaultAction::Proceed if state.is_wal && !budget::charge_wal_write(data.len() as u64) => {
-                // The statement has written half of its byte limit to the WAL, and will be rerun with exact byte
-                // counting (see `WriteBudget`). The disk is not actually full, so no failure is recorded.
+                // The statement has written half of its byte limit to the WAL. Abort it with `SQLITE_FULL`, so that the
+                // writer reruns it with exact byte counting (see `WriteBudget`). The disk is not actually full, so no
+                // failure is recorded.
                 return ffi::SQLITE_FULL;
             }
             FaultAction::Proceed if !state.try_grow(offset as u64 + data.len() as u64) => ffi::SQLITE_FULL,

@@ -49,8 +49,8 @@ struct ForkVfsData {
     writer: *mut sqlite3_vfs,
 }
 
-/// The `sqlite3_file` of this VFS. SQLite expects the method table at the start. A WAL file and its database file point
-/// to the same state.
+/// The `sqlite3_file` subclass of this VFS. SQLite expects the method table to be the first field. A fork's WAL file
+/// and database file share one `state`.
 #[repr(C)]
 struct File {
     methods: *const sqlite3_io_methods,
@@ -125,7 +125,7 @@ pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
     };
     let name = CString::new([b"quorlite-fork:", dir.as_os_str().as_bytes()].concat()).map_err(invalid_path_error)?;
     let _guard = REGISTRATION_LOCK.lock();
-    // SAFETY: both names end with NUL, and the writer's VFS is registered.
+    // SAFETY: `name` and `writer` are NUL-terminated strings, and the writer's VFS is registered.
     let is_registered = unsafe {
         !ffi::sqlite3_vfs_find(name.as_ptr()).is_null()
             || register_vfs(&name, dir, ffi::sqlite3_vfs_find(writer.as_ptr()))
@@ -139,7 +139,8 @@ pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
     })
 }
 
-/// Registers a VFS, leaking a few hundred bytes for the lifetime of the process.
+/// Registers the fork VFS for `dir` under `name`, and returns whether that succeeded. Leaks a few hundred bytes,
+/// because the VFS must exist for the lifetime of the process.
 ///
 /// # Safety
 ///
@@ -168,9 +169,9 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
     }
 }
 
-/// Attaches `snapshot` to the fork `connection`, clears the fork's WAL and limits the WAL to `wal_bytes_max`. `None`
-/// detaches the current snapshot. The connection must not be in a transaction. Returns false if the connection is not a
-/// fork.
+/// Makes `snapshot` the database file of the fork `connection`, clears the fork's WAL, and limits the WAL to
+/// `wal_bytes_max` bytes. If `snapshot` is `None`, the fork releases its current snapshot. The connection must not be
+/// in a transaction. Returns false if the connection is not a fork.
 pub(crate) fn attach_snapshot(
     connection: &Connection,
     snapshot: Option<Arc<ForkSnapshot>>,
@@ -205,9 +206,10 @@ fn with_state<T>(connection: &Connection, work: impl FnOnce(&ForkFileState) -> T
 ///
 /// # Safety
 ///
-/// `file` is an open database or WAL of this VFS.
+/// `file` must be an open database file or WAL file of this VFS.
 unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a ForkFileState {
-    // SAFETY: `open` stored a boxed state there. `close_database` frees it after the WAL has been closed.
+    // SAFETY: `open` stored a pointer to a boxed state in `file`. Only `close_database` frees the state, and SQLite
+    // closes the WAL before the database file.
     unsafe { &*(*file.cast::<File>()).state }
 }
 
@@ -218,8 +220,9 @@ unsafe extern "C" fn open(
     flags: c_int,
     flags_out: *mut c_int,
 ) -> c_int {
-    // SAFETY: SQLite provides `szOsFile` writable bytes at `target`, and `vfs` was created by `register_vfs`. A WAL's
-    // name belongs to a database whose file is open.
+    // SAFETY: SQLite provides `szOsFile` writable bytes at `target`, and `vfs` was created by `register_vfs`. When
+    // SQLite opens a WAL, the corresponding database file is already open, so `sqlite3_database_file_object` can be
+    // called on `name`.
     unsafe {
         let data: &'static ForkVfsData = &*(*vfs).pAppData.cast::<ForkVfsData>();
         (*target).pMethods = ptr::null();
@@ -300,7 +303,8 @@ unsafe extern "C" fn read_database(
         match &*state(file).snapshot.borrow() {
             Some(snapshot) => match snapshot.read(offset as u64, buffer) {
                 Ok(filled) => finish_read(buffer, filled),
-                // If this is a node failure, the snapshot has already recorded it.
+                // If the read failed because of a disk or memory failure, `ForkSnapshot::read` has already recorded
+                // that failure on this thread.
                 Err(_) => ffi::SQLITE_IOERR_READ,
             },
             // SQLite reads the header while opening the connection, before a snapshot is attached.
@@ -335,7 +339,8 @@ unsafe extern "C" fn database_size(file: *mut sqlite3_file, out: *mut sqlite3_in
     ffi::SQLITE_OK
 }
 
-/// Implements locking, unlocking, fsync and unmapping the WAL index, none of which a private file needs.
+/// A no-op implementation of `xLock`, `xUnlock`, `xSync` and `xShmUnmap`. A fork's files are private to one connection
+/// and do not need to be durable.
 unsafe extern "C" fn do_nothing(_: *mut sqlite3_file, _: c_int) -> c_int {
     ffi::SQLITE_OK
 }
@@ -515,7 +520,8 @@ impl PrivateWal {
         Ok(())
     }
 
-    /// Records a temporary file failure on this thread, and returns `code`.
+    /// Records on this thread that `operation` failed on the temporary file that the WAL spills to. Returns `code`
+    /// unchanged.
     fn record_failure(&self, operation: &'static str, error: &io::Error, code: c_int) -> c_int {
         disk::record_failure(LocalFailure {
             operation,

@@ -41,7 +41,8 @@ const FUNCTION_FLAGS: c_int = ffi::SQLITE_UTF8 | ffi::SQLITE_INNOCUOUS;
 /// write budget cannot stop them.
 static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, instr), (c"replace", 3, replace)];
 
-/// Installs the writer's overrides: the functions that depend on `context`, and [`LINEAR_TIME_FUNCTIONS`].
+/// Installs the writer's versions of `random()`, `randomblob()`, `changes()` and `total_changes()`, which use the state
+/// in `context`, and the functions in [`LINEAR_TIME_FUNCTIONS`].
 pub(crate) fn install_functions(connection: &Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
     // These are not marked deterministic, so SQLite still rejects them in indexes and generated columns.
     register_function(connection, context, c"random", 0, FUNCTION_FLAGS, random)?;
@@ -93,24 +94,24 @@ unsafe extern "C" fn release_context(data: *mut c_void) {
     drop(unsafe { Arc::from_raw(data.cast::<WriterContext>().cast_const()) });
 }
 
-/// Returns the context that the called function was registered with.
+/// Returns the [`WriterContext`] that the called SQL function was registered with.
 ///
 /// # Safety
 ///
-/// `call` is a call of a function that [`register_function`] registered.
+/// `call` must be the `sqlite3_context` of a function registered with [`register_function`].
 unsafe fn writer_context<'a>(call: Call) -> &'a WriterContext {
-    // SAFETY: the user data is the context, alive as long as the function is registered.
+    // SAFETY: the function's user data is a `WriterContext`, which stays alive as long as the function is registered.
     unsafe { &*ffi::sqlite3_user_data(call).cast::<WriterContext>() }
 }
 
 unsafe extern "C" fn random(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `register_function`.
+    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
     unsafe { ffi::sqlite3_result_int64(call, writer_context(call).next_random()) }
 }
 
 unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered by `register_function` with one argument. SQLite takes ownership of the blob and frees it with
-    // `sqlite3_free`.
+    // SAFETY: this callback is registered with `register_function` as a one-argument function, so `values` has one
+    // element. SQLite takes ownership of the blob and frees it with `sqlite3_free`.
     unsafe {
         let length = ffi::sqlite3_value_int64(*values).max(1) as usize;
         if length > value_length_max(call) {
@@ -127,14 +128,14 @@ unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
 }
 
 unsafe extern "C" fn free(memory: *mut c_void) {
-    // SAFETY: allocated by SQLite.
+    // SAFETY: `memory` was allocated with `sqlite3_malloc64`.
     unsafe { ffi::sqlite3_free(memory) }
 }
 
 /// Implements `changes()`. The writer resets SQLite's own counter to 0 before each statement that calls this function.
 /// If that counter is still 0, the function returns the replicated counter instead.
 unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `register_function`.
+    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
     unsafe {
         let local = ffi::sqlite3_changes64(ffi::sqlite3_context_db_handle(call));
         let count = if local == 0 {
@@ -147,7 +148,7 @@ unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
 }
 
 unsafe extern "C" fn total_changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `register_function`.
+    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
     unsafe {
         let local = ffi::sqlite3_total_changes64(ffi::sqlite3_context_db_handle(call));
         let offset = writer_context(call).total_changes_offset.load(Relaxed);
@@ -160,7 +161,8 @@ type UnaryMathFunction = fn(f64) -> f64;
 /// A function of two doubles.
 type BinaryMathFunction = fn(f64, f64) -> f64;
 
-/// Math functions with one argument. The callback's user data points to the function in this static table.
+/// Math functions with one argument. Each is registered with a pointer to its function in this table as the SQLite user
+/// data, so that one callback can serve them all.
 static UNARY_FUNCTIONS: &[(&CStr, UnaryMathFunction)] = &[
     (c"exp", libm::exp),
     (c"acos", libm::acos),
@@ -190,9 +192,9 @@ static LOGARITHMS: &[(&CStr, UnaryMathFunction)] = &[
 /// Replaces the connection's math functions with the bundled `libm` implementations.
 ///
 /// The C library selects CPU-specific code for `sin`, `exp`, `pow` and similar functions, and the results can differ in
-/// the last bit. That would make replicas diverge (D3). `sqrt`, `ceil`, `floor`, `trunc`, `mod`, `radians`, `degrees`
-/// and `pi` are exact or use only basic IEEE 754 arithmetic, so they are not replaced. Types, NULLs and numeric text
-/// are handled as in SQLite's `math1Func`, `math2Func` and `logFunc`.
+/// the last bit. That would make replicas diverge (invariant D3). `sqrt`, `ceil`, `floor`, `trunc`, `mod`, `radians`,
+/// `degrees` and `pi` are exact or use only basic IEEE 754 arithmetic, so they are not replaced. Types, NULLs and
+/// numeric text are handled as in SQLite's `math1Func`, `math2Func` and `logFunc`.
 pub(crate) fn install_math_functions(connection: &Connection) -> Result<(), Error> {
     for (name, function) in UNARY_FUNCTIONS {
         register_math_function(connection, name, 1, ptr::from_ref(function).cast(), call_unary)?;
@@ -214,8 +216,8 @@ fn register_math_function(
     callback: Callback,
 ) -> Result<(), Error> {
     let flags = FUNCTION_FLAGS | ffi::SQLITE_DETERMINISTIC;
-    // SAFETY: the handle is alive while `connection` is borrowed, `data` points into a static table, the callbacks have
-    // the signature that SQLite expects, and there is no destructor.
+    // SAFETY: the handle is alive while `connection` is borrowed, `data` is null or points into a static table, the
+    // callbacks have the signature that SQLite expects, and there is no destructor.
     let code = unsafe {
         ffi::sqlite3_create_function_v2(
             connection.handle(),
@@ -242,9 +244,10 @@ fn register_math_function(
 ///
 /// # Safety
 ///
-/// `value` is an argument of the running call.
+/// `value` must be an argument of the SQL function call that is currently executing.
 unsafe fn numeric_value(value: Value) -> Option<f64> {
-    // SAFETY: the caller passes a value that SQLite protects during the callback.
+    // SAFETY: the caller passes a function argument, which stays valid until the callback returns (a "protected"
+    // `sqlite3_value` in SQLite's terms).
     unsafe {
         match ffi::sqlite3_value_numeric_type(value) {
             ffi::SQLITE_INTEGER | ffi::SQLITE_FLOAT => Some(ffi::sqlite3_value_double(value)),
@@ -254,7 +257,8 @@ unsafe fn numeric_value(value: Value) -> Option<f64> {
 }
 
 unsafe extern "C" fn call_unary(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with one argument. The user data points to a `UnaryMathFunction` in a static table.
+    // SAFETY: this callback is registered as a one-argument function, so `values` has one element. The user data points
+    // to a `UnaryMathFunction` in a static table.
     unsafe {
         let function = *ffi::sqlite3_user_data(call).cast::<UnaryMathFunction>();
         if let Some(x) = numeric_value(*values) {
@@ -264,7 +268,8 @@ unsafe extern "C" fn call_unary(call: Call, _: c_int, values: *mut Value) {
 }
 
 unsafe extern "C" fn call_binary(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with two arguments. The user data points to a `BinaryMathFunction` in a static table.
+    // SAFETY: this callback is registered as a two-argument function, so `values` has two elements. The user data
+    // points to a `BinaryMathFunction` in a static table.
     unsafe {
         let function = *ffi::sqlite3_user_data(call).cast::<BinaryMathFunction>();
         if let (Some(x), Some(y)) = (numeric_value(*values), numeric_value(*values.add(1))) {
@@ -274,7 +279,8 @@ unsafe extern "C" fn call_binary(call: Call, _: c_int, values: *mut Value) {
 }
 
 unsafe extern "C" fn call_logarithm(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with one argument. The user data points to a `UnaryMathFunction` in a static table.
+    // SAFETY: this callback is registered as a one-argument function, so `values` has one element. The user data points
+    // to a `UnaryMathFunction` in a static table.
     unsafe {
         let function = *ffi::sqlite3_user_data(call).cast::<UnaryMathFunction>();
         if let Some(x) = numeric_value(*values).filter(|x| *x > 0.0) {
@@ -286,7 +292,7 @@ unsafe extern "C" fn call_logarithm(call: Call, _: c_int, values: *mut Value) {
 /// Implements `log(B, X)`, the base-B logarithm of X. As in SQLite's version, B must be numeric, while X is converted
 /// from any type.
 unsafe extern "C" fn logarithm_to_base(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with two arguments.
+    // SAFETY: this callback is registered as a two-argument function, so `values` has two elements.
     unsafe {
         let Some(base) = numeric_value(*values).filter(|base| *base > 0.0).map(libm::log) else {
             return;
@@ -306,7 +312,7 @@ impl ArgumentCopy {
     ///
     /// # Safety
     ///
-    /// `value` is an argument of the running call.
+    /// `value` must be an argument of the SQL function call that is currently executing.
     unsafe fn new(value: Value) -> Self {
         // SAFETY: guaranteed by the caller.
         Self(unsafe { ffi::sqlite3_value_dup(value) })
@@ -351,22 +357,22 @@ unsafe fn value_blob<'a>(value: Value) -> &'a [u8] {
     }
 }
 
-/// Returns the connection's maximum value length.
+/// Returns the connection's maximum length of a string or BLOB in bytes (`SQLITE_LIMIT_LENGTH`).
 ///
 /// # Safety
 ///
-/// `call` must be the current call.
+/// `call` must be the `sqlite3_context` of the SQL function call that is currently executing.
 unsafe fn value_length_max(call: Call) -> usize {
     // SAFETY: guaranteed by the caller. A negative value reads the limit without changing it.
     let limit = unsafe { ffi::sqlite3_limit(ffi::sqlite3_context_db_handle(call), ffi::SQLITE_LIMIT_LENGTH, -1) };
     usize::try_from(limit).unwrap_or(0)
 }
 
-/// Sets the call's result to a string of `length` bytes, which `fill` writes.
+/// Sets the result of the SQL function to a string of `length` bytes. `fill` writes the content of the string.
 ///
 /// # Safety
 ///
-/// `call` must be the current call.
+/// `call` must be the `sqlite3_context` of the SQL function call that is currently executing.
 unsafe fn set_text_result(call: Call, length: usize, fill: impl FnOnce(&mut [u8])) {
     // SAFETY: guaranteed by the caller. SQLite takes ownership of the string and frees it with `sqlite3_free`.
     unsafe {
@@ -381,7 +387,8 @@ unsafe fn set_text_result(call: Call, length: usize, fill: impl FnOnce(&mut [u8]
 }
 
 unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with two arguments; the copies live until the end of the block.
+    // SAFETY: this callback is registered as a two-argument function, so `values` has two elements. Any `ArgumentCopy`
+    // outlives the slices that are borrowed from it.
     unsafe {
         let (value, pattern) = (*values, *values.add(1));
         let types = (ffi::sqlite3_value_type(value), ffi::sqlite3_value_type(pattern));
@@ -397,7 +404,8 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
                 byte_position(value, pattern)
             }
             (is_blob, other_is_blob) => {
-                // Reading a BLOB as text converts it in place, so mixed arguments are copied first.
+                // Reading a BLOB as text converts it in place. If only one argument is a BLOB, work on copies so that
+                // the original arguments keep their types.
                 let mixed = is_blob != other_is_blob;
                 let copies = mixed.then(|| (ArgumentCopy::new(value), ArgumentCopy::new(pattern)));
                 let (value, pattern) = copies
@@ -414,7 +422,7 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
 }
 
 unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with three arguments.
+    // SAFETY: this callback is registered as a three-argument function, so `values` has three elements.
     unsafe {
         let Some(value) = value_text(*values) else { return };
         let Some(pattern) = value_text(*values.add(1)) else {

@@ -23,7 +23,8 @@ const IOPRIO_WHO_PROCESS: libc::c_int = 1;
 #[cfg(target_os = "linux")]
 const IOPRIO_BEST_EFFORT_LOWEST: libc::c_int = (2 << 13) | 7;
 
-/// Makes the calling thread run only when a CPU is otherwise idle. Has no effect on systems other than Linux.
+/// Gives the calling thread the `SCHED_IDLE` policy, so that it gets almost no CPU time while other threads are ready
+/// to run. Has no effect on systems other than Linux.
 ///
 /// The thread keeps a best-effort I/O priority. The idle I/O priority that `SCHED_IDLE` implies can delay a read for
 /// seconds, and other threads that need the same page would have to wait for that read too.
@@ -37,7 +38,7 @@ pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
         return Err(io::Error::last_os_error());
     }
     let parameters = libc::sched_param { sched_priority: 0 };
-    // SAFETY: 0 is the calling thread; `parameters` is read during the call only.
+    // SAFETY: a thread ID of 0 selects the calling thread, and the kernel reads `parameters` only during the call.
     let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &raw const parameters) };
     if result == 0 {
         Ok(())
@@ -46,7 +47,7 @@ pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
     }
 }
 
-/// Does nothing, because only Linux has this scheduling policy.
+/// Does nothing, because only Linux has the `SCHED_IDLE` scheduling policy.
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
     Ok(())

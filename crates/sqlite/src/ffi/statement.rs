@@ -35,8 +35,8 @@ const CACHED_SQL_BYTES_MAX: usize = 16 * 1024;
 /// Maximum memory for a cached statement. Short SQL can compile to a large program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
-/// Memory for its schema and statements that each connection may use without being charged. Only usage beyond this
-/// allowance counts against the memory limits.
+/// Bytes that each connection may use for its parsed schema and prepared statements without counting against the memory
+/// limits. Only usage beyond this allowance is counted.
 const MEMORY_ALLOWANCE_BYTES: usize = 1 << 20;
 
 /// A connection's memory usage is measured again once it may have changed by more than this many bytes.
@@ -46,8 +46,8 @@ const REMEASURE_THRESHOLD_BYTES: u64 = 256 * 1024;
 pub struct CachedConnection {
     // Declared before `connection`, so that the statements are finalized before the connection closes.
     cache: RefCell<LruCache<RawStatement>>,
-    /// The prepared BEGIN and COMMIT. They are kept outside the cache, so that user statements with the same SQL cannot
-    /// reuse them.
+    /// The prepared BEGIN and COMMIT statements. They are kept outside the cache, so that a user statement with the
+    /// same SQL cannot reuse them and thereby skip authorization.
     control_statements: RefCell<ControlStatements>,
     connection: Connection,
     /// The last measured memory usage of the schema and statements, minus [`MEMORY_ALLOWANCE_BYTES`].
@@ -119,7 +119,8 @@ impl CachedConnection {
         self.reservation.borrow_mut().set(self.retained_bytes());
     }
 
-    /// Runs `write` with a memory limit of `bytes_max`, minus what the schema and cached statements already use.
+    /// Runs `write` with a memory limit. The limit is `bytes_max`, reduced by the memory that the schema and cached
+    /// statements already use beyond [`MEMORY_ALLOWANCE_BYTES`].
     pub(crate) fn with_memory_limit<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         let memory_scope = MemoryScope::for_write((bytes_max - self.retained_bytes() as i64).max(0));
         let result = write();
@@ -264,8 +265,8 @@ impl CachedStatement<'_> {
         unsafe { ffi::sqlite3_stmt_isexplain(self.pointer()) != 0 }
     }
 
-    /// Returns the value from [`Self::set_tag`], possibly from an earlier use. Returns `None` for a newly prepared
-    /// statement.
+    /// Returns the value that was stored with [`Self::set_tag`], possibly during an earlier use of this cached
+    /// statement. Returns `None` if no tag has been set.
     pub fn tag(&self) -> Option<u32> {
         self.raw.as_ref().and_then(|raw| raw.tag)
     }
@@ -329,7 +330,8 @@ impl<'a> Execution<'a> {
         usize::try_from(unsafe { ffi::sqlite3_bind_parameter_count(self.raw.pointer()) }).unwrap_or(0)
     }
 
-    /// Returns the 1-based index of the parameter `name`, which includes its prefix character.
+    /// Returns the 1-based index of the parameter `name`, or `None` if there is no such parameter. `name` must include
+    /// its prefix character, as in `:id`.
     pub fn parameter_index(&self, name: &str) -> Option<usize> {
         let name = CString::new(name).ok()?;
         // SAFETY: the statement is alive and `name` ends with NUL.
@@ -353,8 +355,8 @@ impl<'a> Execution<'a> {
     pub fn bind(&mut self, index: usize, value: CellRef<'a>) -> Result<(), SqlError> {
         let index = c_int::try_from(index).unwrap_or(c_int::MAX);
         let statement = self.raw.pointer();
-        // SAFETY: the statement is alive. Bytes are bound by pointer and live for 'a, which outlasts this execution. No
-        // later execution reads them (see the second invariant in the module comment).
+        // SAFETY: the statement is alive. Text and BLOBs are bound by pointer and live for `'a`, which outlasts this
+        // execution. No later execution reads them, because the bindings are cleared before the next execution starts.
         let code = unsafe {
             match value {
                 CellRef::Null => ffi::sqlite3_bind_null(statement, index),
@@ -397,7 +399,8 @@ impl<'a> Execution<'a> {
         u32::try_from(steps).unwrap_or(u32::MAX)
     }
 
-    /// Runs the statement until it produces a row or finishes. An error ends the execution.
+    /// Runs the statement until it produces a row or finishes. After an error, the statement has stopped and produces
+    /// no more rows.
     pub fn step(&mut self) -> Result<StepStatus, SqlError> {
         // SAFETY: the statement is alive. No cells from the previous row exist, because they borrow this execution.
         match unsafe { ffi::sqlite3_step(self.raw.pointer()) } {
@@ -436,7 +439,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Returns the columns, including their source tables.
+    /// Like [`Self::columns`], but also reports the table that each result column comes from.
     pub fn columns_with_tables(&mut self) -> Columns {
         let mut columns = Columns::clone(&self.raw.columns());
         columns.tables = self.raw.read_source_tables();
@@ -503,13 +506,15 @@ impl From<rusqlite::Error> for SqlError {
 /// An owned `sqlite3_stmt` with its cached metadata.
 struct RawStatement {
     statement: NonNull<ffi::sqlite3_stmt>,
-    /// The columns, and the recompilation count at which they were read.
+    /// The result columns, and the value of `reprepare_count` when they were read. They are read again after SQLite
+    /// recompiles the statement.
     columns: Option<(u32, Arc<Columns>)>,
     /// Whether the statement is reset and has no bound values.
     is_reset: bool,
     /// See [`CachedStatement::set_tag`].
     tag: Option<u32>,
-    /// The recompilation count at which the statement was last found small enough to cache.
+    /// The value of `reprepare_count` when the statement was last found small enough to cache. The size is measured
+    /// again only after SQLite recompiles the statement.
     size_checked_at: Option<u32>,
     /// Buffer for the current row's cells. The cells are valid only while the result of [`RawStatement::row`] is
     /// borrowed.
@@ -573,8 +578,8 @@ impl RawStatement {
         // SAFETY: the statement is alive.
         let count = unsafe { ffi::sqlite3_data_count(self.pointer()) };
         for column in 0..count {
-            // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Both
-            // need `&mut self`, which the returned slice borrows.
+            // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Stepping
+            // and resetting both need `&mut self`, so neither can happen while the returned slice borrows `self`.
             let cell = unsafe { read_cell(self.pointer(), column) };
             let Some(cell) = cell else {
                 return Err(self.last_error(ffi::SQLITE_NOMEM));
@@ -617,7 +622,7 @@ impl RawStatement {
         let mut columns = Columns::default();
         // SAFETY: the statement is alive.
         for column in 0..unsafe { ffi::sqlite3_column_count(self.pointer()) } {
-            // SAFETY: the column exists; each text is copied before the next call.
+            // SAFETY: the column exists, and each string is copied before the next call to SQLite.
             unsafe {
                 columns
                     .names
@@ -630,7 +635,8 @@ impl RawStatement {
     }
 
     fn read_source_tables(&self) -> Vec<String> {
-        // SAFETY: the statement is alive, and the column exists; the text is copied before the next call.
+        // SAFETY: the statement is alive, each column exists, and each table name is copied before the next call to
+        // SQLite.
         unsafe {
             (0..ffi::sqlite3_column_count(self.pointer()))
                 .map(|column| copy_c_string(ffi::sqlite3_column_table_name(self.pointer(), column)))
@@ -653,8 +659,10 @@ impl Drop for RawStatement {
 /// `statement` must be alive and have a current row that includes `column`. The cell must be dropped before the next
 /// step or reset.
 unsafe fn read_cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellRef<'static>> {
-    // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires. No connection here
-    // has a mutex (`crate::open`), so unprotected column values are as safe to use as protected values.
+    // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires.
+    // `sqlite3_column_value` returns an "unprotected" value, which means that the connection's mutex is not locked.
+    // Quorlite opens its connections without a mutex (`crate::open`), so such a value is as safe to use as a protected
+    // value.
     unsafe {
         let value = ffi::sqlite3_column_value(statement, column);
         Some(match ffi::sqlite3_value_type(value) {
@@ -673,11 +681,11 @@ unsafe fn read_cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<
     }
 }
 
-/// Returns `length` bytes at `pointer`.
+/// Borrows the `length` bytes at `pointer` as a slice. A null pointer yields an empty slice.
 ///
 /// # Safety
 ///
-/// `pointer` is null, or has `length` readable bytes for as long as the result is used.
+/// `pointer` must be null, or point to `length` bytes that stay readable for as long as the result is used.
 unsafe fn borrow_bytes(pointer: *const u8, length: c_int) -> &'static [u8] {
     let length = usize::try_from(length).unwrap_or(0);
     if pointer.is_null() || length == 0 {
@@ -697,11 +705,11 @@ unsafe fn copy_c_string(pointer: *const c_char) -> String {
     String::from_utf8_lossy(unsafe { borrow_c_string(pointer) }).into_owned()
 }
 
-/// Returns SQLite's code and message for the last call.
+/// Builds a [`SqlError`] from `code` and SQLite's message for the last call on `db`. Truncates a very long message.
 ///
 /// # Safety
 ///
-/// `db` is an open connection whose last call failed with `code`.
+/// `db` must be an open connection whose last call failed with `code`.
 unsafe fn last_error(db: *mut ffi::sqlite3, code: c_int) -> SqlError {
     // SAFETY: guaranteed by the caller. The message is copied immediately.
     let whole = unsafe { borrow_c_string(ffi::sqlite3_errmsg(db)) };

@@ -73,7 +73,7 @@ struct UnixVfs(*mut ffi::sqlite3_vfs);
 
 // SAFETY: a registered VFS is immutable and lives until the process ends.
 unsafe impl Send for UnixVfs {}
-// SAFETY: as above.
+// SAFETY: a registered VFS is immutable and lives until the process ends, so threads can share it.
 unsafe impl Sync for UnixVfs {}
 
 static UNIX_VFS: OnceLock<Result<UnixVfs, String>> = OnceLock::new();
@@ -133,7 +133,8 @@ pub(crate) fn ensure_registered(path: &Path, clock: VfsClock) -> Result<CString,
     Ok(name)
 }
 
-/// Registers a VFS, leaking a few hundred bytes for the lifetime of the process.
+/// Registers a VFS for `dir` under `name`, and returns whether that succeeded. Leaks a few hundred bytes, because the
+/// VFS must exist for the lifetime of the process.
 ///
 /// # Safety
 ///
@@ -181,7 +182,7 @@ fn initialize_sqlite() -> Result<UnixVfs, String> {
         if base.is_null() || (*base).iVersion < 3 {
             return Err("SQLite has no unix VFS".to_owned());
         }
-        // Mode 2 makes SQLite call the given function instead of the C library's `localtime`.
+        // With an argument of 2, this test control makes SQLite call `callback` instead of the C library's `localtime`.
         let callback: unsafe extern "C" fn(*const c_void, *mut c_void) -> c_int = local_time;
         ffi::sqlite3_test_control(ffi::SQLITE_TESTCTRL_LOCALTIME_FAULT, 2 as c_int, callback);
         Ok(UnixVfs(base))
@@ -256,14 +257,16 @@ unsafe extern "C" fn open(
     }
 }
 
-/// Records a failure to create a file. A full disk counts as resource exhaustion, which is retryable. So does any
-/// failure to create a temporary file other than an I/O error, e.g. a missing permission.
+/// Records a failure to create a file. Running out of disk space, memory or file descriptors counts as resource
+/// exhaustion, which is retryable. For a temporary file, every failure except an I/O error counts as resource
+/// exhaustion, including a missing permission.
 fn record_open_failure(path: Option<PathBuf>, dir: &VfsDirectory, action: FaultAction) {
     let error = match (action, &path) {
         (FaultAction::Full, _) => io::ErrorKind::StorageFull.into(),
         (FaultAction::Fail, _) => io::Error::other("injected fault"),
         (FaultAction::Proceed | FaultAction::Pretend, Some(_)) => io::Error::last_os_error(),
-        // `errno` is misleading here: after failing to create the file, SQLite also tried to open it.
+        // `errno` is misleading here. After failing to create the file, SQLite also tried to open it read-only, which
+        // overwrote the original error.
         (FaultAction::Proceed | FaultAction::Pretend, None) => diagnose_creation_error(&dir.path),
     };
     let is_io_error = action == FaultAction::Fail || error.raw_os_error() == Some(libc::EIO);
@@ -310,7 +313,8 @@ unsafe extern "C" fn delete(_: *mut ffi::sqlite3_vfs, name: *const c_char, sync_
             record_delete_failure(path, message);
             return code;
         }
-        // SQLite is built without directory fsyncs (see `file`), so sync the directory here.
+        // SQLite is built without directory fsyncs (see the `ffi::file` module), so sync the directory here if the file
+        // was deleted and SQLite requested a sync.
         let is_durable = code != ffi::SQLITE_OK || sync_dir & 1 == 0;
         if let Some(deleted) = path.as_deref().filter(|_| !is_durable)
             && let Err(error) = disk::sync_parent_dir(deleted, injector.as_deref())
@@ -361,7 +365,8 @@ unsafe extern "C" {
 /// Implements SQLite's `'localtime'`: UTC while an entry is being applied, and the node's time zone otherwise. Returns
 /// 0 on success.
 unsafe extern "C" fn local_time(time: *const c_void, broken_down: *mut c_void) -> c_int {
-    // SAFETY: SQLite passes a `time_t` and a `struct tm`, which is what both functions take.
+    // SAFETY: SQLite passes pointers to a `time_t` and a `struct tm`, which are the arguments that `gmtime_r` and
+    // `localtime_r` take.
     let result = unsafe {
         match CLOCK_US.get() {
             Some(_) => gmtime_r(time, broken_down),

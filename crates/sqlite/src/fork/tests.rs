@@ -116,8 +116,8 @@ impl TestDatabase {
         self.writer.commit().unwrap().unwrap();
     }
 
-    /// Applies a transaction's log entry, and returns whether it committed. `is_unchanged` is whether the database is
-    /// unchanged since the fork was opened.
+    /// Applies a transaction's log entry, and returns whether the transaction committed. If `is_unchanged` is true, the
+    /// writer assumes that the database has not changed since the fork was opened.
     fn apply_commit(&mut self, entry: &TransactionCommit, is_unchanged: bool) -> bool {
         let mut retry_state = RetryState::default();
         loop {
@@ -203,8 +203,8 @@ fn dump_content(connection: &Connection) -> String {
     let names =
         "SELECT name, coalesce(sql, '') FROM sqlite_schema WHERE tbl_name NOT LIKE 'sqlite_quorlite%' ORDER BY name";
     let mut content = query_rows(connection, names);
-    // Shadow tables are covered through their virtual tables. Statistics are excluded, because their order depends on
-    // which other tables exist.
+    // Shadow tables are not dumped, because their content is visible through their virtual tables. The `sqlite_stat`
+    // tables are excluded, because the order of their rows depends on which other tables exist.
     let tables = "SELECT name FROM pragma_table_list WHERE schema='main' AND type IN ('table', 'virtual') \
                   AND name NOT LIKE 'sqlite_quorlite%' AND name NOT LIKE 'sqlite_stat%' AND name<>'sqlite_schema' \
                   ORDER BY name";

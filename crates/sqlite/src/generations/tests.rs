@@ -1,4 +1,4 @@
-//! Tests generation switching, with a simulated crash between every two steps.
+//! Tests switching between database generations, including recovery from a simulated crash at each step of the switch.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -4,8 +4,8 @@ use rusqlite::Connection;
 
 use super::{DatabaseOptions, open_reader, open_writer};
 
-/// The compile options come from Cargo's `[env]` section, which does not apply to every build method. A build without
-/// these options would produce different query results.
+/// SQLite's compile options are set in the `[env]` section of Cargo's configuration, which some ways of building the
+/// crate ignore. A build without these options would produce different query results.
 #[test]
 fn sqlite_has_the_required_compile_options() {
     let connection = Connection::open_in_memory().unwrap();

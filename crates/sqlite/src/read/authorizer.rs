@@ -97,7 +97,8 @@ pub enum SqlClass {
     Empty,
     /// Contains only reads, so it can run on a reader.
     Read,
-    /// Modifies the database, so it must go through the log.
+    /// May modify the database, or contains a statement that only the writer can handle, such as BEGIN. It must go
+    /// through the Raft log.
     Write,
     /// Cannot be prepared against the current schema. The SQL may depend on an earlier statement in the same request,
     /// such as a CREATE TABLE, so it goes through the log like a write.
@@ -137,14 +138,14 @@ pub(crate) enum DenyReason {
     Write,
     /// The statement is a PRAGMA that readers do not allow.
     Pragma,
-    /// The statement reads this table without permission.
+    /// The statement reads the named table, and is not permitted to do so.
     Table(String),
 }
 
 /// The SQLite authorizer for one read-only connection.
 pub(crate) struct ReadAuthorizer {
     state: Mutex<AuthorizerState>,
-    /// The tables and views that may be read. Unset means no restriction.
+    /// The tables and views that may be read. If this has not been set, reads are not restricted to a list of tables.
     tables: OnceLock<Arc<[String]>>,
 }
 
@@ -154,7 +155,7 @@ pub(crate) struct AuthorizedStatement<'s, 'q> {
     pub(crate) statement: Option<CachedStatement<'s>>,
     /// The remaining SQL after the statement.
     pub(crate) tail: &'q str,
-    /// Whether the statement is a PRAGMA with no other actions.
+    /// Whether the statement is a PRAGMA for which SQLite reported no other action to the authorizer.
     pub(crate) is_pragma: bool,
 }
 
@@ -176,7 +177,7 @@ struct AuthorizerState {
     has_pragma: bool,
     /// Set if the statement has any action other than a PRAGMA.
     has_non_pragma_action: bool,
-    /// Set if the statement reads a table that belongs to `quorlite run`.
+    /// Set if the statement reads one of the tables in which `quorlite run` stores application files.
     has_application_table: bool,
     /// See [`ReadAuthorizer::is_tainted`]. Only this field and `allows_application_tables` persist across statements.
     is_tainted: bool,
@@ -210,8 +211,8 @@ pub(crate) fn classify(cached_connection: &CachedConnection, authorizer: &ReadAu
             Err(PrepareError::Denied(DenyReason::Forbidden(ForbiddenStatement::Attach))) => {
                 return SqlClass::Forbidden(ForbiddenStatement::Attach);
             }
-            // Classify these statements as writes and leave the decision to the writer, which has its own rules. For
-            // example, the writer accepts a BEGIN with a matching COMMIT.
+            // The read authorizer denied the statement. Classify it as a write, so that the writer decides whether to
+            // allow it under its own rules. For example, the writer accepts a BEGIN with a matching COMMIT.
             Err(PrepareError::Denied(
                 DenyReason::Write
                 | DenyReason::Pragma
@@ -244,7 +245,8 @@ pub(crate) fn describe(
     let prepared = match authorizer.prepare(cached_connection, sql) {
         Ok(prepared) => prepared,
         Err(PrepareError::Statement(error)) => return Err(error),
-        // Statements that only the writer can run, such as `PRAGMA user_version=1`, have no parameters or columns.
+        // The read authorizer denied the statement, as it does for `PRAGMA user_version=1`. Describe it as having no
+        // parameters or columns.
         Err(PrepareError::Denied(_)) => return Ok(StatementDescription::default()),
     };
     let Some(mut statement) = prepared.statement else {
@@ -370,7 +372,8 @@ impl AuthorizerState {
             AuthAction::Attach { .. } | AuthAction::Detach { .. } => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            // rusqlite reports an ATTACH whose file name is an expression as unknown.
+            // If the file name in an ATTACH is an expression, rusqlite reports the action as `Unknown` instead of
+            // `Attach`.
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }

@@ -37,15 +37,15 @@ use crate::read::reader::{QueryLimits, QueryOptions, Reader, ReadyStatement, STE
 #[cfg(test)]
 mod tests;
 
-/// Progress handler calls per quantum. This allows 1,500 to 2,000 steps, which take tens of microseconds if the pages
-/// are cached.
+/// Number of progress handler calls after which an inline query is interrupted. This allows 1,500 to 2,000 VM steps,
+/// which take tens of microseconds if the pages are cached.
 const QUANTUM_PROGRESS_CALLS: u32 = 4;
 
-/// Time limit of a quantum. A query that reads pages from disk reaches this limit before the step limit.
+/// Time limit for an inline query. A query that has to read pages from disk can reach this limit before the step limit.
 const QUANTUM_TIME: Duration = Duration::from_millis(1);
 
-/// Maximum number of VM steps for a run to count as short. This is half a quantum, so that the next run is likely to
-/// fit into a quantum too.
+/// Maximum number of VM steps for a statement to be profiled as short. This is half of the step limit for an inline
+/// query, so that the next run is likely to stay within that limit.
 const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as u32 / 2;
 
 /// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which
@@ -55,10 +55,12 @@ const INLINE_STATEMENTS_MAX: usize = 16;
 /// Maximum number of profiles. The least recently updated profile is evicted first.
 const PROFILES_MAX: usize = 512;
 
-/// Longer SQL strings are not profiled, which limits the profiles to one megabyte in total.
+/// Maximum length of a SQL string that is profiled, in bytes. With [`PROFILES_MAX`] profiles, the stored SQL takes at
+/// most one megabyte.
 const PROFILED_SQL_BYTES_MAX: usize = 2048;
 
-/// Programs with more opcodes than this are treated as unbounded.
+/// Maximum number of opcodes in the bytecode of a statement that may run inline. A longer program is profiled as
+/// [`CostProfile::Unbounded`].
 const PROGRAM_OPCODES_MAX: usize = 1000;
 
 /// Opcodes that can do unlimited work in a single step. Virtual table opcodes can too, and are detected by their `V`
@@ -192,7 +194,8 @@ impl Reader {
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
             match self.run_and_report_result(statement, options, sink) {
                 Ok(flow) if flow.is_continue() => {}
-                // The sink is full, or the query has exceeded its quantum.
+                // The sink is full, the query has exceeded its step or time budget, or it would have had to wait for a
+                // lock.
                 Ok(_) | Err(Error::Interrupted) => {
                     self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);
                     return Ok(InlineOutcome::Declined);
@@ -258,7 +261,8 @@ impl Reader {
     }
 }
 
-/// Returns whether a step with `opcode` takes bounded time. For a function call, `operand` contains the function name.
+/// Returns whether a VM step with `opcode` takes time at most linear in the size of the values that it reads. For a
+/// function call, `operand` contains the function name.
 fn is_step_bounded(opcode: &str, operand: &str) -> bool {
     let function_opcodes = [
         "Function",

@@ -43,12 +43,12 @@ pub struct ReaderPoolOptions {
     pub connections_max: usize,
     /// Maximum number of idle connections to keep. Each has its own page cache.
     pub idle_max: usize,
-    /// Maximum number of queries that run concurrently, excluding inline queries. If there are more queries, they share
-    /// the slots through time slicing.
+    /// Maximum number of queries that run concurrently, excluding inline queries. If more queries are ready to run,
+    /// they are time-sliced.
     pub running_max: usize,
     /// Maximum time to wait for a connection.
     pub wait_max: Duration,
-    /// Maximum time that a query may keep a snapshot open (D10).
+    /// Maximum time that a query may keep a snapshot open (invariant D10).
     pub read_age_max: Duration,
 }
 
@@ -83,7 +83,8 @@ struct GenerationPool {
 #[derive(Default)]
 struct PoolState {
     idle: Vec<Reader>,
-    /// Idle readers reserved for inline queries. They are kept separately, so that long queries cannot use them up.
+    /// Idle readers reserved for inline queries. They are kept separate from `idle`, so that long queries cannot occupy
+    /// all of them.
     idle_inline: Vec<Reader>,
     /// Number of idle and leased readers, excluding readers for inline queries.
     open: usize,
@@ -165,7 +166,8 @@ impl ReaderPool {
         let Ok(mut reader) = idle.map_or_else(|| self.open_reader(&pool), Ok) else {
             return false;
         };
-        // Ignore errors here. The rerun on another thread will hit the same error and report it.
+        // Ignore errors here. The caller reruns the query on another thread, and that run reports the error if it
+        // occurs again.
         let is_done = matches!(reader.query_inline(statements, options, sink), Ok(InlineOutcome::Done));
         pool.check_in_inline(reader);
         is_done
@@ -185,7 +187,8 @@ impl ReaderPool {
         self.current_pool().release_idle_snapshots();
     }
 
-    /// Switches to a new generation. Readers of the old generation finish their queries and then close.
+    /// Makes new queries read from `generation`. Readers of the previous generation finish their queries and then
+    /// close.
     pub fn switch(&self, generation: Generation) {
         let next = GenerationPool::new(generation, self.database.extensions.revision(), self.options);
         let mut current = self.current.write();
@@ -265,7 +268,7 @@ impl ReaderPool {
 }
 
 /// Returns the default for [`ReaderPoolOptions::running_max`]: two queries per CPU, because one of the two may be
-/// waiting for the disk. The minimum is four, because a query cannot yield its slot during a long SQLite step, and a
+/// waiting for the disk. The minimum is four, because a query cannot be preempted during a long SQLite VM step, and a
 /// few such queries must not block all others.
 fn default_running_max() -> usize {
     let cpus = std::thread::available_parallelism().map_or(1, usize::from);
@@ -284,8 +287,8 @@ impl GenerationPool {
         })
     }
 
-    /// Takes the most recently used idle reader. `None` means that the caller should open a new reader, whose slot has
-    /// already been reserved.
+    /// Takes the most recently used idle reader, waiting for up to `wait` if the connection limit has been reached.
+    /// `Ok(None)` means that the caller should open a new reader, which has already been counted toward the limit.
     fn take_idle(&self, wait: Duration) -> Result<Option<Reader>, Error> {
         let is_full = |state: &mut PoolState| {
             state.idle.is_empty() && self.options.connections_max != 0 && state.open >= self.options.connections_max
@@ -307,8 +310,8 @@ impl GenerationPool {
 
     fn check_in(&self, reader: Reader) {
         let mut state = self.state.lock();
-        // If the node is short of memory for reads and this connection has reserved some, keep the reader only if no
-        // other reader is idle.
+        // If the node is short of memory for reads and this connection has a memory reservation, keep the reader only
+        // if no other reader is idle.
         let idle_max = if reader.cached_connection.should_close() {
             1
         } else {
@@ -350,7 +353,7 @@ impl GenerationPool {
         drop(closed);
     }
 
-    /// Frees the slot of a reader that was closed or could not be opened.
+    /// Stops counting a reader toward the connection limit, after it was closed or could not be opened.
     fn release_slot(&self) {
         self.state.lock().open -= 1;
         self.reader_available.notify_one();

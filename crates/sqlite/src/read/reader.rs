@@ -1,6 +1,7 @@
 //! Runs queries on a read-only connection and streams their results.
 //!
-//! Results are never buffered here. Cells are passed from SQLite to the sink without copying (D12).
+//! Results are never buffered here. Cells are passed from SQLite to the caller's [`RowSink`] without copying (invariant
+//! D12).
 //!
 //! A query is a list of SQL strings, each of which produces one result. A string may contain several statements. For
 //! example, `SELECT 1; SELECT 2` runs both statements but returns only the rows of the second.
@@ -12,9 +13,12 @@
 //! ```
 //!
 //! Invariants:
-//! * The snapshot is taken at a statement's first step, which is after [`Reader::query`] was called (D8).
-//! * A reader holds no snapshot or lock between queries, except between inline queries (see [`SnapshotReuse`]).
-//! * A statement error is a result. A disk or memory failure is additionally returned as an [`Error`] (D4).
+//!
+//! * The snapshot is taken at a statement's first step, so it includes every write that was applied before
+//!   [`Reader::query`] was called (invariant D8).
+//! * A reader keeps no snapshot or lock between queries, except between inline queries (see [`SnapshotReuse`]).
+//! * A SQL error is passed to the sink as the statement's result. A disk or memory failure is additionally returned as
+//!   an [`Error`] (invariant D4), unless the node has only run out of a resource such as disk space.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -88,13 +92,13 @@ pub struct Reader {
 /// Options for a query.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueryOptions {
-    /// Runs all statements in one snapshot.
+    /// If true, all statements run in one read transaction and see the same snapshot.
     pub transaction: bool,
     /// Whether to report the source table of each result column in [`Columns::tables`].
     pub qualify_columns: bool,
     /// After this time, running and subsequent statements fail with `query timeout`.
     pub deadline: Option<Instant>,
-    /// Runs only the first statement of each SQL string.
+    /// If true, only the first statement of each SQL string runs, and the rest of the string is ignored.
     pub first_only: bool,
     /// The tables and views that may be read, or `None` for all. If set, the connection is not reused afterward.
     pub tables: Option<Arc<[String]>>,
@@ -128,8 +132,8 @@ impl From<SqlError> for StopReason {
 impl Reader {
     /// Wraps a connection from [`open_reader`](crate::open::open_reader).
     ///
-    /// A statement is canceled if its snapshot stays open for longer than `age_max` (D10). The snapshot also stays open
-    /// while the sink blocks, so sinks must not block for longer than that.
+    /// A statement is canceled if its snapshot stays open for longer than `age_max` (invariant D10). A statement cannot
+    /// be canceled while its sink is blocking, so a sink must not block for longer than `age_max`.
     pub fn new(mut connection: Connection, clock: MonotonicClock, age_max: Duration) -> Result<Self, Error> {
         let monitor = QueryMonitor::install(&mut connection, clock)?;
         let authorizer = ReadAuthorizer::install(&mut connection)?;
@@ -177,7 +181,8 @@ impl Reader {
         cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
         let memory_scope = MemoryScope::for_read();
-        // Wait for a slot before taking a snapshot, so that the snapshot is not open during the wait.
+        // Wait until the scheduler lets this query run before taking a snapshot, so that the snapshot is not open
+        // during the wait.
         let permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
@@ -465,7 +470,9 @@ impl Reader {
         }
     }
 
-    /// Returns the client-facing message for `error`. This is SQLite's message, unless this crate caused the error.
+    /// Returns the message to send to the client for `error`. This is SQLite's message, except for an attempted write
+    /// or an exceeded limit, which have their own messages. Returns [`Error::Interrupted`] if the query was canceled or
+    /// cannot continue inline.
     fn error_message(&self, error: &SqlError) -> Result<String, Error> {
         match (error.primary_code(), self.monitor.check()) {
             (ffi::SQLITE_READONLY, _) => Ok(WRITE_IN_QUERY_MESSAGE.to_owned()),
@@ -503,7 +510,7 @@ impl<'r> ReadTransaction<'r> {
 impl Drop for ReadTransaction<'_> {
     fn drop(&mut self) {
         if let Err(error) = self.0.end_transaction() {
-            // The pool closes a reader that is still in a transaction.
+            // Logging is enough, because the pool closes a reader that is still in a transaction instead of reusing it.
             tracing::warn!(%error, "could not end read transaction");
         }
     }
@@ -540,8 +547,9 @@ fn out_of_resources_message(error: &SqlError) -> Option<String> {
     }
 }
 
-/// Returns the node-level failure behind `error`, if any: corruption, an I/O error or a memory failure. SQL alone
-/// cannot cause these. `SQLITE_CORRUPT_VTAB` is excluded, because an invalid command to a virtual table can cause it.
+/// Converts `error` into a node-level error if it indicates corruption, an I/O error or a memory failure, and returns
+/// `None` for an ordinary SQL error. `SQLITE_CORRUPT_VTAB` counts as an ordinary error, because an invalid command to a
+/// virtual table can cause it.
 pub(crate) fn node_failure(error: &SqlError) -> Option<Error> {
     let (what, message) = ("read the database".to_owned(), error.message.clone());
     match error.primary_code() {
@@ -570,7 +578,7 @@ pub(crate) enum InterruptReason {
     Deadline,
     /// The snapshot has reached its maximum age.
     SnapshotTooOld,
-    /// An inline statement has exceeded its quantum.
+    /// An inline query has exceeded its step or time budget (see [`StepQuantum`]).
     StepQuantum,
 }
 
@@ -594,11 +602,11 @@ pub(crate) struct StepQuantum {
     pub(crate) expires_at: Option<Instant>,
 }
 
-/// Interrupts a read if it is canceled, its deadline passes, or its snapshot becomes too old (D10).
+/// Interrupts a read if it is canceled, its deadline passes, or its snapshot becomes too old (invariant D10).
 ///
 /// SQLite's progress handler checks the limits every few hundred steps. No other thread interrupts the connection, so a
-/// cancellation that was meant for one query can never hit the next one. The handler is also where long queries yield
-/// to each other ([`scheduler::yield_if_expired`]).
+/// cancellation that was meant for one query can never affect the next query. The handler is also where long queries
+/// yield to each other ([`scheduler::yield_if_expired`]).
 pub(crate) struct QueryMonitor {
     state: Mutex<MonitorState>,
     clock: MonotonicClock,
@@ -616,7 +624,8 @@ impl QueryCancelToken {
         Self::default()
     }
 
-    /// Cancels the query. It stops within tens of microseconds of execution, or as soon as its sink returns.
+    /// Cancels the query. A running query stops at its next check of the token, which is usually within tens of
+    /// microseconds. If the query is blocked in its sink, it stops after the sink returns.
     pub fn cancel(&self) {
         self.is_canceled.store(true, Ordering::Release);
     }
@@ -736,17 +745,18 @@ impl QueryLimits {
 /// ```
 ///
 /// Invariants:
+///
 /// * A query reuses a snapshot only if the WAL has not changed since before that snapshot was taken, which means that
 ///   nothing has been committed since. Any write that was acknowledged before the query began was already committed, so
-///   the snapshot includes it (D8).
-/// * Checkpoint progress counts as a change, because a new snapshot would need less of the WAL. Continuously busy
-///   readers therefore do not prevent the WAL from restarting.
+///   the snapshot includes it (invariant D8).
+/// * Checkpoint progress also counts as a change to the WAL, because a snapshot taken after a checkpoint depends on
+///   less of the WAL. Continuously busy readers therefore do not prevent the WAL from restarting.
 #[derive(Default)]
 struct SnapshotReuse {
     /// The WAL state that the last inline query observed before taking its snapshot.
     last_wal_state: Option<WalState>,
-    /// Whether a transaction has been begun for inline queries. The flag stays set if an error ends the transaction
-    /// implicitly.
+    /// Whether this reader has run BEGIN to keep a snapshot open for inline queries. The flag stays set even if SQLite
+    /// ends that transaction because of an error.
     is_open: bool,
 }
 

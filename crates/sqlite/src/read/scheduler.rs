@@ -60,7 +60,8 @@ pub(crate) struct QueryScheduler {
     state: Mutex<SchedulerState>,
 }
 
-/// The current thread's permission to run a query. Dropping it frees the slot.
+/// The current thread's permission to run a query. It occupies one of the scheduler's `running_max` slots, and dropping
+/// it frees that slot.
 pub(crate) struct QueryPermit(PhantomData<*const ()>);
 
 struct SchedulerState {
@@ -115,7 +116,8 @@ impl QueryScheduler {
         })
     }
 
-    /// Waits for a free slot and starts a time slice.
+    /// Blocks until the scheduler allows the current thread to run a new query, and then starts the query's first time
+    /// slice.
     pub(crate) fn acquire(self: &Arc<Self>) -> QueryPermit {
         self.wait_for_slot(Queue::New);
         replace_slice(Some(self.new_slice()));
@@ -174,7 +176,8 @@ impl QueryScheduler {
         }
     }
 
-    /// Starts one query beyond the limit if no query has started for [`STALL_TIMEOUT`].
+    /// Starts the next waiting query, even if that exceeds `running_max`, if `waiting` has not been started and no
+    /// other query has started for [`STALL_TIMEOUT`].
     fn start_if_stalled(&self, waiting: &WaitingThread) {
         let mut state = self.state.lock();
         let now = (self.clock)();
@@ -251,10 +254,10 @@ pub(crate) fn yield_if_expired() -> bool {
     has_waited
 }
 
-/// Frees this thread's slot, if it has one, and calls the blocking function `wait`. Afterward, waits for a new time
-/// slice.
+/// Calls the blocking function `wait`, and lets another query run in place of this thread's query in the meantime.
+/// Afterward, waits for a new time slice. If this thread is not running a scheduled query, this only calls `wait`.
 ///
-/// Sinks use this to wait for a slow client without blocking other queries.
+/// Row sinks use this to wait for a slow client without blocking other queries.
 pub fn wait_without_slot<R>(wait: impl FnOnce() -> R) -> R {
     let Some(slice) = replace_slice(None) else {
         return wait();
@@ -275,7 +278,8 @@ pub enum BackgroundWork {
     /// Database transfers between nodes. Gets a tenth of the CPU share of a thread that serves requests or applies
     /// entries.
     Transfer,
-    /// Work that can wait. Gets only otherwise idle CPU time, so the thread may be starved for long periods.
+    /// Work that can wait. Gets almost no CPU time unless a CPU is otherwise idle, so the thread may be starved for
+    /// long periods.
     Idle,
 }
 
@@ -287,11 +291,11 @@ thread_local! {
 /// Permanently lowers the calling thread's priority to the level for `work`. Raising the priority again would require
 /// privileges. Only the first call on each thread has an effect.
 ///
-/// This gives requests and apply precedence. When the CPUs are busy, long-running work would otherwise delay each
-/// request by an OS time slice. Such a slice lasts several milliseconds, whereas a whole write takes about one
-/// millisecond.
+/// This gives precedence to the threads that serve requests and apply log entries. When the CPUs are busy, long-running
+/// work would otherwise delay each request by an OS time slice. Such a slice lasts several milliseconds, whereas a
+/// whole write takes about one millisecond.
 ///
-/// Does nothing on systems without per-thread priorities.
+/// Does nothing on systems other than Linux, because it relies on Linux's per-thread priorities.
 pub fn lower_thread_priority(work: BackgroundWork) {
     if cfg!(target_os = "linux")
         && !IS_PRIORITY_LOWERED.replace(true)
@@ -305,7 +309,8 @@ fn set_priority(work: BackgroundWork) -> io::Result<()> {
     let niceness = match work {
         BackgroundWork::Query => 5,
         BackgroundWork::Transfer => 10,
-        // A sandbox may reject SCHED_IDLE. The highest nice value is the closest alternative.
+        // A sandbox may reject `SCHED_IDLE`. In that case, fall through to a nice value of 19, which is the closest
+        // alternative.
         BackgroundWork::Idle if ffi::set_idle_scheduling_policy().is_ok() => return Ok(()),
         BackgroundWork::Idle => 19,
     };

@@ -53,7 +53,7 @@ const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='tab
 /// Query for the insertable columns, which excludes generated columns and the hidden columns of virtual tables.
 const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden=0 ORDER BY cid";
 
-/// Query for the indexes, triggers and views, except for those attached to Quorlite's system tables.
+/// Query for the indexes, triggers and views, excluding any that are defined on Quorlite's system tables.
 const SELECT_OTHER_OBJECTS: &str = "SELECT tbl_name, sql FROM sqlite_schema WHERE type IN ('index', 'trigger', 'view') AND sql IS NOT NULL \
                     AND tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY rowid";
 
@@ -74,10 +74,10 @@ pub struct Dump {
 }
 
 impl Dump {
-    /// Takes a snapshot of the database. It can be written later, from any thread.
+    /// Takes a snapshot of the database. The dump of that snapshot can be written later, from any thread.
     ///
-    /// `tables` selects the tables and views to dump, including their indexes and triggers. If it is empty, everything
-    /// is dumped.
+    /// `tables` selects the tables and views to dump, including their indexes and triggers. If `tables` is empty,
+    /// everything is dumped.
     pub fn pin(
         generation: &Generation,
         options: &DatabaseOptions,
@@ -321,7 +321,8 @@ impl DumpWriter<'_> {
         self.snapshot_guard.check_limits().map_err(DumpError::Aborted)
     }
 
-    /// Writes the statement that restores a virtual table without running its module.
+    /// Writes an INSERT that adds a virtual table's definition directly to `sqlite_schema`. Unlike CREATE VIRTUAL
+    /// TABLE, this does not create the shadow tables, which the dump restores separately.
     fn write_virtual_table(&mut self, table: &Table) -> Result<(), DumpError> {
         self.push(b"INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table',")?;
         self.write_string_literal(table.name.as_bytes())?;
@@ -419,7 +420,8 @@ const FOREIGN_DUMP_HEADERS: [(&str, &str); 4] = [
     ("-- PostgreSQL database dump", "PostgreSQL"),
 ];
 
-/// PRAGMAs that control how a node stores its database. Writes may not change these settings.
+/// PRAGMAs that control how a node stores its database. Quorlite manages these settings itself, so the PRAGMAs are
+/// ignored when they appear in a dump.
 const STORAGE_PRAGMAS: [&str; 6] = [
     "auto_vacuum",
     "journal_mode",
@@ -468,7 +470,8 @@ pub(crate) enum DumpReadError {
 }
 
 impl<'r> DumpParser<'r> {
-    /// Creates a parser that reads from `source` and limits statements to `statement_bytes_max`.
+    /// Creates a parser that reads from `source` and limits the length of a statement to about `statement_bytes_max`
+    /// bytes. The limit is checked only when more input has to be read.
     pub(crate) fn new(source: &'r mut dyn Read, statement_bytes_max: usize) -> Self {
         Self {
             source,
@@ -534,8 +537,8 @@ impl<'r> DumpParser<'r> {
         if self.buffer.len() > self.statement_bytes_max {
             return Err(DumpReadError::TooLong);
         }
-        // An incomplete token is rescanned from its start after each read. Doubling the buffer keeps the total time
-        // linear.
+        // An incomplete token is rescanned from its start after each read. Each read therefore at least doubles the
+        // buffered data, which keeps the total scanning time linear in the length of the token.
         let read_bytes = self.buffer.len().max(READ_BYTES_MIN) as u64;
         let read = (&mut *self.source)
             .take(read_bytes)

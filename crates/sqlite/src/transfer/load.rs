@@ -1,8 +1,8 @@
-//! Receives a SQLite file that a user loads, validates it, and turns it into the next database.
+//! Receives a SQLite file that a user loads, validates it, and prepares it to replace the current database.
 //!
 //! There are two steps, so that the slow step can run before the load is in the Raft log. [`validate`] reads the whole
 //! file, and its result depends only on the file's content. `adopt` then adds this cluster's internal tables, which
-//! changes just a few pages. Neither step touches the current database. The file arrives either directly
+//! changes just a few pages. Neither step modifies the current database. The file arrives either directly
 //! ([`DatabaseUpload`]) or in chunks through the Raft log ([`LoadFiles`]).
 //!
 //! ```text
@@ -13,9 +13,10 @@
 //! ```
 //!
 //! Invariants:
-//! * All replicas accept the same files (D3).
-//! * An adopted file is durable. It is identical to the received file, except for the two header bytes that select the
-//!   journal mode. All other changes are in its WAL.
+//!
+//! * All replicas accept the same files (invariant D3).
+//! * After `adopt`, the file is durable. It is identical to the received file, except for the two header bytes that
+//!   select the journal mode. All other changes are in its WAL.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -198,8 +199,8 @@ pub fn validate(
     if let Some(view) = limits::find_too_deep_view(&connection).map_err(classify_error)? {
         return Err(Error::InvalidDatabase(format!("view {view} is nested too deeply")));
     }
-    // Once a table contains the maximum rowid, SQLite picks new rowids at random, which would make replicas diverge
-    // (D3).
+    // Reject a table that contains the maximum rowid. SQLite picks new rowids at random for such a table, which would
+    // make replicas diverge (invariant D3).
     for (table, rowid) in content_hash::list_rowid_tables(&connection).map_err(classify_error)? {
         let max_rowid_query = format!(
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
@@ -236,16 +237,17 @@ impl DatabaseWriter {
     /// idempotency state and loads in progress into the file, including uncommitted changes from the current
     /// transaction.
     ///
-    /// All changes go to the file's WAL, so an interrupted adoption can be repeated. The WAL floor is raised to cover
-    /// the changes, so that the file is never opened without them.
+    /// All changes go to the file's WAL, so this call can be repeated if it is interrupted. The WAL floor (the number
+    /// of frames that must be intact at startup) is raised to cover the changes, so that the file is never opened
+    /// without them.
     ///
-    /// The file and its WAL are fsynced before this returns, but their directory is not. If the file was already
-    /// fsynced, the cost does not depend on its size.
+    /// The file and its WAL are fsynced before this returns, but the caller must fsync their directory. If the file was
+    /// already fsynced, the cost does not depend on its size.
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change. After running out of disk space or
-    /// memory, the same file must be [linked](link_or_copy) and adopted again.
+    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change. To retry after running out of disk
+    /// space or memory, call [`link_or_copy`] on the same file again, and then call this method again.
     pub fn adopt(&self, path: &Path, options: &DatabaseOptions) -> Result<(), Error> {
         disk::clear_failure();
         self.without_authorizer(|current| adopt(path, self.state(), Some(current), options))
@@ -273,7 +275,7 @@ pub(crate) fn adopt(
         .close()
         .map_err(|(_, error)| Error::sqlite("close a loaded database")(error))?;
     for file in [path.to_owned(), disk::sidecar_path(path, "-wal")] {
-        // A failed fsync is never retried, regardless of the cause (D5).
+        // A failed fsync is never retried, even if it failed because the disk was full (invariant D5).
         let synced = disk::sync_file(&file).map_err(Error::io(format!("fsync {}", file.display())));
         synced.map_err(Error::into_fatal)?;
     }
@@ -366,7 +368,9 @@ fn query_text(connection: &Connection, sql: &str) -> Result<Option<String>, Erro
     row.map_err(classify_error)
 }
 
-/// Attributes a SQLite error to the loaded file, unless it is a local failure such as a disk or memory error (D4).
+/// Converts a SQLite error into [`Error::InvalidDatabase`], which reports a problem with the loaded file. A local
+/// failure, such as a disk or memory error, becomes [`Error::Sqlite`] instead, because it does not depend on the file
+/// (invariant D4).
 fn classify_error(error: rusqlite::Error) -> Error {
     match error.sqlite_error_code() {
         Some(
@@ -435,11 +439,12 @@ impl DatabaseWriter {
     }
 }
 
-/// For each load staging file, the number of existing [`LoadFileGuard`]s, i.e. of open handles outside the applier.
+/// The number of existing [`LoadFileGuard`]s for each load staging file. This is the number of handles to the file that
+/// are open outside the applier, the component that applies log entries.
 static OPEN_COUNTS: Mutex<BTreeMap<PathBuf, usize>> = Mutex::new(BTreeMap::new());
 
-/// Marks a load staging file as open outside the applier until this guard is dropped. [`LoadFiles`] explains why this
-/// is needed.
+/// Marks a load staging file as in use until this guard is dropped, so that the file is copied instead of hard-linked
+/// if it becomes the database in the meantime. [`LoadFiles`] explains why this is needed.
 #[derive(Debug)]
 pub struct LoadFileGuard {
     path: PathBuf,
@@ -466,8 +471,8 @@ impl Drop for LoadFileGuard {
     }
 }
 
-/// Calls `action` while preventing new [`LoadFileGuard`]s from being created. `action` receives whether the file at
-/// `path` is currently in use.
+/// Calls `action` while preventing new [`LoadFileGuard`]s from being created. The argument passed to `action` is true
+/// if a guard for the file at `path` currently exists.
 pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> T {
     let open_counts = OPEN_COUNTS.lock();
     action(open_counts.contains_key(path))
@@ -477,20 +482,24 @@ pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> 
 /// (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 ///
 /// This type owns all files named `db/load-…`, regardless of their content. The database records how many bytes of each
-/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than that, but
-/// never shorter.
+/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than the
+/// recorded length, but never shorter.
 ///
-/// A staging file becomes the database without being copied, so it must not be open anywhere else by then. Closing any
-/// descriptor for it would release the POSIX locks that SQLite holds in this process. All components other than the
-/// applier therefore mark the files that they open with a [`LoadFileGuard`].
+/// A staging file normally becomes the database through a hard link, which is safe only if the file is not open
+/// anywhere else. Closing any descriptor for it would release the POSIX locks that SQLite holds in this process. All
+/// components other than the applier, which applies log entries, therefore mark the files that they open with a
+/// [`LoadFileGuard`].
 ///
 /// Invariants:
+///
 /// * Writing a chunk is idempotent.
-/// * After [`LoadFiles::sync`], all earlier writes are durable, so the log may be purged (D6).
+/// * After [`LoadFiles::sync`], all earlier writes are durable, so the log entries that contained those chunks may be
+///   purged (invariant D6).
 #[derive(Debug)]
 pub struct LoadFiles {
     dir: PathBuf,
-    /// True for the applier, which needs no [`LoadFileGuard`] for its files.
+    /// Whether this instance belongs to the component that applies log entries. That component closes a file itself
+    /// before the file becomes the database, so it needs no [`LoadFileGuard`]s.
     is_applier: bool,
     /// The open files, by load ID.
     files: BTreeMap<u64, OpenStagingFile>,
@@ -506,7 +515,7 @@ struct OpenStagingFile {
 }
 
 impl LoadFiles {
-    /// Manages the staging files in the existing directory `dir` on behalf of the applier.
+    /// Creates the instance that the log applier uses to manage the staging files in the existing directory `dir`.
     pub fn new(dir: &Path) -> Self {
         Self {
             dir: dir.to_owned(),
@@ -515,8 +524,8 @@ impl LoadFiles {
         }
     }
 
-    /// Manages the staging files in `dir` on behalf of another component. Each open file is marked with a
-    /// [`LoadFileGuard`].
+    /// Like [`Self::new`], but for use outside the log applier. Each file that this instance opens is marked as in use
+    /// with a [`LoadFileGuard`].
     pub fn with_guards(dir: &Path) -> Self {
         Self {
             is_applier: false,
@@ -556,11 +565,11 @@ impl LoadFiles {
         written.map_err(Error::io(format!("write {}", path.display())))
     }
 
-    /// Makes all earlier writes durable.
+    /// Makes all earlier writes to the open staging files durable.
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`], the fsync must not be retried (D5).
+    /// After an [`Error::Io`], the fsync must not be retried (invariant D5).
     pub fn sync(&mut self) -> Result<(), Error> {
         let dirty = self.files.iter_mut().filter(|(_, open)| !open.is_synced);
         let mut last_synced_path = None;
@@ -642,6 +651,6 @@ pub(crate) fn read_loads(snapshot: &Connection) -> Result<Vec<StoredLoad>, Error
 
 /// Advises the operating system to start writing this range to disk.
 fn start_writeback(file: &File, offset: u64, length: usize) {
-    // This is only a hint. The fsync writes whatever remains.
+    // This call is only a hint, so its result is ignored. The next fsync writes any data that is still dirty.
     let _ = fadvise(file, offset, NonZeroU64::new(length as u64), Advice::DontNeed);
 }

@@ -16,10 +16,11 @@
 //! ```
 //!
 //! Invariants:
-//! * The bytes come from a single snapshot. They are the state at [`DatabaseStream::position`], which is read in the
-//!   same transaction.
-//! * A received database is used only if its length and XXH3 hash match the sender's and it passes SQLite's integrity
-//!   check (D7).
+//!
+//! * The bytes come from a single snapshot. They represent the database at the log position
+//!   [`DatabaseStream::position`], which is read in the same transaction.
+//! * A received database is used only if its length and XXH3 hash match the sender's and it passes `PRAGMA quick_check`
+//!   (invariant D7).
 
 use std::fs::File;
 use std::io::{Read, Seek, Write};
@@ -51,8 +52,8 @@ mod tests;
 /// Offset of the [`JournalMode::versions`] bytes in the database header.
 pub(crate) const FORMAT_VERSIONS_OFFSET: usize = 18;
 
-/// Offset of SQLite's lock byte. SQLite never stores data in the page that contains this byte, and returns zeros for
-/// the page regardless of the file's content.
+/// Offset of SQLite's lock byte. SQLite never stores data in the page that contains this byte, and `sqlite_dbpage`
+/// returns zeros for that page regardless of the file's content.
 const LOCK_BYTE_OFFSET: u64 = 1 << 30;
 
 const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
@@ -60,11 +61,12 @@ const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 /// VM steps between cancellation checks during a VACUUM.
 const STEPS_PER_CANCEL_CHECK: i32 = 10_000;
 
-/// Buffer size for spilling a snapshot.
+/// Size of the buffer used to copy the rest of a snapshot to a temporary file.
 const SPILL_BUFFER_BYTES: usize = 1 << 20;
 
-/// WAL size at which a stream spills, regardless of how much of the stream remains. The limit exists because the first
-/// checkpoint after the snapshot is released has to fsync the whole backlog at once.
+/// WAL size at which [`DatabaseStream::should_spill`] returns true, regardless of how much of the stream remains. The
+/// limit exists because the first checkpoint after the snapshot is released has to copy the whole accumulated WAL and
+/// fsync it in one step.
 const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
 
 /// A database snapshot that is read sequentially as a byte stream.
@@ -80,7 +82,8 @@ pub struct DatabaseStream {
     page_count: u64,
     /// Number of bytes read so far.
     offset: u64,
-    /// `None` if the stream has no digest.
+    /// Hashes the bytes read so far, for [`Self::digest`]. `None` for a stream from [`Self::pin_stripped`], which has
+    /// no digest.
     hasher: Option<Xxh3>,
     pending_loads: Vec<PendingLoad>,
 }
@@ -251,7 +254,8 @@ impl DatabaseStream {
         Ok(filled)
     }
 
-    /// Returns the stream's length and hash, or `None` until it has been read completely.
+    /// Returns the stream's length and hash, or `None` if the stream has not been read completely. Always returns
+    /// `None` for a stream from [`Self::pin_stripped`].
     pub fn digest(&self) -> Option<StreamDigest> {
         let hasher = self.hasher.as_ref().filter(|_| self.offset == self.bytes())?;
         Some(StreamDigest {
@@ -328,7 +332,8 @@ impl DatabaseStream {
             .progress_handler(STEPS_PER_CANCEL_CHECK, Some(move || token.is_cancelled()))
             .map_err(Error::sqlite("install the progress handler"))?;
         let vacuum_result = connection.execute("VACUUM INTO ?1", [vacuumed.to_string_lossy()]);
-        // Open the output before any early return, so that a canceled VACUUM's file is also deleted incrementally.
+        // Wrap the output in a `TemporaryFile` before any early return, so that the partial output of a canceled VACUUM
+        // is also deleted incrementally.
         let rebuilt = File::options()
             .read(true)
             .write(true)
@@ -407,7 +412,8 @@ impl PendingLoad {
 /// Reads the pages of an open snapshot.
 struct PageReader {
     snapshot_guard: SnapshotGuard,
-    /// The pages that differ because the internal tables are omitted.
+    /// The pages that replace the snapshot's pages when the internal tables are omitted, or `None` if the stream
+    /// includes those tables.
     stripped: Option<StrippedPages>,
     /// The sorted numbers of the pages that must be read through SQLite. All others are read directly from the database
     /// file. `None` means that every page is read through SQLite.
@@ -598,7 +604,7 @@ fn verify_database(database: &Path, position: Option<Position>, options: &Databa
     Ok(())
 }
 
-/// Statement cache size. Only one statement is in use at a time.
+/// Size of a snapshot connection's prepared statement cache. It can be small, because very few statements are reused.
 const CACHED_STATEMENTS_MAX: usize = 2;
 
 /// Limits on how long a snapshot stays open.
@@ -613,23 +619,26 @@ pub struct SnapshotLimits {
 /// A long-lived database snapshot for streaming, dumping or hashing while the writer continues.
 ///
 /// The snapshot is a read transaction on a dedicated connection. It prevents the WAL from restarting, so it has a
-/// maximum age (D10).
+/// maximum age (invariant D10).
 ///
 /// Pages that are not in the WAL can be read in bulk directly from the database file ([`SnapshotGuard::read_file`]).
 /// They match the snapshot despite concurrent writes and checkpoints, for these reasons:
-/// * SQLite itself reads a page from the file if none of the WAL frames visible to the snapshot contains it. It is
-///   therefore enough to know the pages in those frames. [`SnapshotGuard::pages_in_wal`] returns a superset of them.
-/// * A snapshot that uses the WAL holds a lock on a read mark at or before its last frame. A checkpoint copies nothing
-///   beyond the lowest locked mark (`walCheckpoint`), so it writes only pages from the snapshot's own frames. It
-///   truncates the file only if it copies up to the last commit, which must then be the snapshot's commit. Restarting
-///   the WAL requires all marks (`walRestartLog`), so the frames and their numbers remain valid.
-/// * A snapshot that needs nothing from the WAL holds mark 0 instead. A checkpoint needs that mark exclusively to copy
-///   anything, so the whole file matches the snapshot. A page that is wrongly assumed to be in the WAL is merely read
-///   more slowly.
-/// * Frames that were checkpointed before the snapshot was taken can be ignored, and they may make up all of a long
-///   WAL. Their number is known if the WAL index was the same before and after taking the snapshot. Otherwise all
-///   frames must be considered: a later checkpoint may have skipped the page in an early frame, because the database no
-///   longer has that page or because a later frame contains it.
+///
+/// * SQLite itself reads a page from the file if none of the WAL frames visible to the snapshot contains that page. It
+///   is therefore enough to know which pages are in those frames. [`SnapshotGuard::pages_in_wal`] returns a superset of
+///   those pages.
+/// * A snapshot that uses the WAL locks one of the WAL index's read marks, at or before the snapshot's last frame. A
+///   checkpoint copies nothing beyond the lowest locked mark (`walCheckpoint`), so it writes only pages from the
+///   snapshot's own frames. The checkpoint truncates the database file only if it copies up to the last commit, which
+///   must then be the snapshot's commit. Restarting the WAL requires an exclusive lock on all such marks
+///   (`walRestartLog`), so the frames and their numbers remain valid.
+/// * A snapshot that needs nothing from the WAL locks read mark 0 instead. A checkpoint needs an exclusive lock on that
+///   mark to copy anything, so the whole file matches the snapshot. A page that is wrongly assumed to be in the WAL is
+///   merely read more slowly.
+/// * Frames that were checkpointed before the snapshot was taken can be ignored. This matters because they can make up
+///   all of a long WAL. The number of such frames is known if the WAL index was the same before and after taking the
+///   snapshot. Otherwise all frames must be considered: a later checkpoint may have skipped the page in an early frame,
+///   because the database no longer has that page or because a later frame contains it.
 ///
 /// Source: <https://sqlite.org/walformat.html#wal_locks>, and the functions in SQLite's `wal.c` named above.
 pub(crate) struct SnapshotGuard {
@@ -667,7 +676,8 @@ impl SnapshotGuard {
         connection
             .execute_batch("BEGIN")
             .map_err(Error::sqlite("begin a read transaction"))?;
-        // The first read starts the snapshot, so `state` is consistent with it.
+        // BEGIN does not take a snapshot, but this first read does. `state` therefore describes exactly the content of
+        // the snapshot.
         let state = system_tables::read_state(&connection)?;
         let unchanged = before.filter(|_| before == connection::wal_state(&connection));
         Ok(Self {

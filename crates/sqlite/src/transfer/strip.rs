@@ -38,7 +38,8 @@ use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, read_u32_be};
 #[cfg(test)]
 mod tests;
 
-/// Statement cache size. Only one statement is in use at a time.
+/// Size of the prepared statement cache for the scratch file's connection. It can be small, because only one statement
+/// is in use at a time.
 const CACHED_STATEMENTS_MAX: usize = 2;
 
 /// Query for the b-trees that SQLite may read while dropping the internal tables.
@@ -51,8 +52,8 @@ const SELECT_B_TREE_PAGES: &str = "SELECT pageno FROM dbstat WHERE name=?1";
 /// Offset of the first freelist trunk page number in the database header. The number is 0 if the freelist is empty.
 const FREELIST_OFFSET: usize = 32;
 
-/// SQL condition that matches the schema rows for internal objects and for anything attached to an internal table,
-/// regardless of who created them.
+/// SQL condition that matches the schema rows of Quorlite's internal objects, and of any index or trigger defined on an
+/// internal table, regardless of who created them.
 const INTERNAL_OBJECT_FILTER: &str =
     "name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
 
@@ -65,7 +66,8 @@ pub(crate) struct StrippedPages {
 }
 
 impl StrippedPages {
-    /// Drops the internal tables from the snapshot, using a scratch file in `dir`.
+    /// Drops the internal tables in a scratch copy of the snapshot, which is created in `dir`, and records which pages
+    /// changed. The snapshot itself is not modified.
     pub(crate) fn build(snapshot_guard: &SnapshotGuard, dir: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let scratch = ScratchDir::new(dir)?;
         let path = scratch.file_path("stripped.sqlite");

@@ -41,7 +41,8 @@ use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput, UN
 #[cfg(test)]
 mod tests;
 
-/// Keywords that create an index or a generated column, which cannot be done by editing the stored SQL.
+/// Keywords in a column definition that create an index or a generated column. Neither can be added or changed by
+/// editing the stored SQL, so ALTER COLUMN rejects a definition that contains one of these keywords.
 const UNSUPPORTED_KEYWORDS: [&str; 4] = ["PRIMARY", "UNIQUE", "GENERATED", "AS"];
 
 /// Keywords that start a table constraint instead of a column definition.
@@ -60,8 +61,9 @@ const SELECT_COLUMN_PROPERTIES: &str = "SELECT type, \"notnull\", ifnull(dflt_va
                       WHERE name=?2 COLLATE NOCASE";
 const SELECT_FIRST_VIOLATION: &str = "SELECT quick_check FROM pragma_quick_check(?1) WHERE quick_check<>'ok' LIMIT 1";
 
-/// A sentinel default value that no row is expected to store. A row that returns the sentinel has no stored value for
-/// the column, so the row was written before the column was added.
+/// A sentinel default value that no row is expected to store. While the sentinel is installed as the column's default,
+/// a row that returns it has no stored value for the column, which means that the row was written before the column was
+/// added.
 const SENTINEL_DEFAULT: &str = "x'71756f726c6974652070726f6265'";
 
 /// A parsed ALTER COLUMN statement.
@@ -130,8 +132,10 @@ impl<'q> AlterColumn<'q> {
         table.set_sql(&text)?;
         let after = table.read_column(self.column)?;
         let column = quote_identifier(self.column);
-        // Rows written before ADD COLUMN store no value for the column and read its current default. Detect such rows
-        // with a sentinel default, and store the old default in them so that their values do not change.
+        // A row that was written before ADD COLUMN stores no value for the column, so SQLite returns the column's
+        // current default for it. Changing the default would change that row's value. Detect such rows by temporarily
+        // installing a sentinel default, and if there are any, rewrite all rows so that they store their current
+        // values.
         if before.default != after.default {
             let definition = format!("{column} ANY DEFAULT {SENTINEL_DEFAULT}");
             let probe = AlterColumn {
@@ -141,7 +145,8 @@ impl<'q> AlterColumn<'q> {
             let (_, probe) = probe.replace_definition(&table.original_sql).map_err(SqlError::new)?;
             table.set_sql(&probe)?;
             // For a WITHOUT ROWID table, SQLite may use an index despite NOT INDEXED. An index stores actual values
-            // instead of defaults, so the scan would never see the sentinel. Assume that such a table has older rows.
+            // instead of defaults, so the scan would never see the sentinel. For such a table, assume that some rows
+            // were written before the column was added.
             let has_older_rows =
                 table.is_without_rowid() || table.has_matching_row(&format!("{column} IS {SENTINEL_DEFAULT}"))?;
             if has_older_rows {
@@ -205,7 +210,7 @@ impl<'q> AlterColumn<'q> {
     fn definition_range(&self, text: &str) -> Result<Range<usize>, String> {
         let parse_error = || self.unparsable_table_message();
         let open = text.find('(').ok_or_else(parse_error)?;
-        // A quoted table name can contain a parenthesis.
+        // A quoted table name can contain a parenthesis. In that case, look for the column list after the name.
         let name = table_name_range(text).ok_or_else(parse_error)?;
         let open = if open < name.end {
             name.end + text[name.end..].find('(').ok_or_else(parse_error)?
@@ -228,8 +233,8 @@ impl<'q> AlterColumn<'q> {
 /// Why ALTER COLUMN failed.
 enum AlterError {
     Node(Error),
-    /// The statement's result, unless [`Engine::check_node_failure`] finds that a disk or memory failure on this node
-    /// caused the error.
+    /// A SQL error. It becomes the statement's result, unless [`Engine::check_node_failure`] finds that a disk or
+    /// memory failure on this node caused the error.
     Statement(SqlError),
 }
 
@@ -469,9 +474,9 @@ fn parse_collation(definition: &str) -> String {
 }
 
 impl EntryExecutor<'_> {
-    /// Executes `sql` if it is an ALTER COLUMN statement, and otherwise returns `None`. Unless the caller already has a
-    /// savepoint (`in_savepoint`), opens [`UNIT_SAVEPOINT`] and marks `savepoint` as open. The caller must roll back on
-    /// failure.
+    /// Executes `sql` if it is an ALTER COLUMN statement, and otherwise returns `None`. If `in_savepoint` is false,
+    /// this first opens [`UNIT_SAVEPOINT`] and marks `savepoint` as open, so that a partial change can be rolled back.
+    /// The caller must roll back on failure.
     pub(super) fn alter_column(
         &mut self,
         sql: &str,

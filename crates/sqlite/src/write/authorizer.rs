@@ -30,17 +30,18 @@ const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quor
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
-/// The two names of SQLite's schema table. Only schema changes write to this table.
+/// The two names of SQLite's schema table. An authorizer call for a write to this table indicates a schema change.
 const SCHEMA_TABLE_NAMES: &[&str] = &["sqlite_master", "sqlite_schema"];
-/// The pragma that ALTER TABLE ADD COLUMN uses internally to validate existing rows against a constraint. The
-/// authorizer sees the pragma both while ALTER TABLE is prepared and while it runs.
+/// The pragma that ALTER TABLE ADD COLUMN uses internally to validate existing rows against a constraint. SQLite calls
+/// the authorizer for this pragma both while ALTER TABLE is prepared and while it runs.
 const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// Pragmas that virtual table modules read during execution: `data_version` for FTS5, and `page_size` for R-Tree and
 /// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 
-/// The authorizer callback. Allows or denies one action, and stores the reason for a denial in `context`.
+/// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
+/// message in `context`.
 pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
     if context.is_internal.load(Relaxed) {
         return Authorization::Allow;
@@ -128,8 +129,8 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
     Ok(Authorization::Allow)
 }
 
-/// Returns the table that an action reads, modifies, creates or drops. Returns `None` for ANALYZE and REINDEX, because
-/// they visit every table and expose no rows.
+/// Returns the table that an action reads, modifies, creates or drops, or `None` for any other action. ANALYZE and
+/// REINDEX deliberately return `None`: they may visit every table, including protected tables, but expose no rows.
 fn affected_table<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     match *action {
         AuthAction::Insert { table_name }
@@ -148,7 +149,7 @@ fn affected_table<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
 }
 
 /// Denies access to the tables in which `quorlite run` stores application files, unless the request's
-/// `allows_application_tables` flag is set.
+/// `application_tables` flag is set or VACUUM is running.
 fn check_application_tables(
     context: &WriterContext,
     action: &AuthAction<'_>,
@@ -188,7 +189,8 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     if strip_prefix_ignore_case(table, "sqlite_stat").is_some() {
         context.add_flags(StatementFlags::STATISTICS);
     }
-    // `accessor` names the trigger, if any. Rows modified by a trigger do not count toward `changes()`.
+    // `accessor` names the trigger that performs the action, if any. Rows modified by a trigger do not count toward
+    // `changes()`, so only the statement's own writes set the `DML` flag.
     match (request.accessor, &request.action) {
         (None, _) => context.add_flags(StatementFlags::DML),
         (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::TRIGGER_DELETES),
@@ -222,8 +224,8 @@ fn authorize_transaction(context: &WriterContext, operation: TransactionOperatio
     Authorization::Ignore
 }
 
-/// Authorizes SAVEPOINT, RELEASE and ROLLBACK TO. Names that begin with `quorlite_` are reserved, so that users cannot
-/// release or roll back to the internal savepoints that enclose their own.
+/// Authorizes SAVEPOINT, RELEASE and ROLLBACK TO, which are allowed only in interactive transactions. Names that begin
+/// with `quorlite_` are reserved, so that users cannot release or roll back to Quorlite's internal savepoints.
 fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Result<(), &'static str> {
     let AuthAction::Savepoint {
         operation,
@@ -370,7 +372,8 @@ const INTROSPECTION_PRAGMAS: &[&str] = &[
     "table_list",
     "table_xinfo",
 ];
-/// Pragmas that read or write part of the database's content.
+/// Pragmas that read or write a value in the database header, plus `defer_foreign_keys`. They behave the same on every
+/// replica.
 const CONTENT_PRAGMAS: &[&str] = &["application_id", "defer_foreign_keys", "user_version"];
 /// Pragmas that move pages without changing the content.
 const MAINTENANCE_PRAGMAS: &[&str] = &["incremental_vacuum"];
@@ -386,7 +389,7 @@ const READ_ONLY_PRAGMAS: &[&str] = &[
     "page_size",
     "schema_version",
 ];
-/// Connection settings that do not affect results. Users may read these pragmas, and assignments are silently ignored.
+/// Connection and storage settings that users may read but not change. Assignments are silently ignored.
 const IGNORED_PRAGMAS: &[&str] = &[
     "analysis_limit",
     "busy_timeout",
@@ -471,10 +474,11 @@ fn parse_bool(value: &str) -> bool {
 /// A SQLite setting that affects statement results, and that a request can override for itself with a PRAGMA.
 ///
 /// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the PRAGMA
-/// until the end of the log entry, even if the SQL string that contains the PRAGMA is rolled back
-/// ([`Engine::apply_settings`](crate::write::engine::Engine::apply_settings)).
+/// until the end of the log entry, even if the SQL string that contains the PRAGMA is rolled back. See
+/// [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
 ///
-/// Invariant: between entries, the connection uses the cluster's settings (D3).
+/// Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic (invariant
+/// D3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
     CaseSensitiveLike,

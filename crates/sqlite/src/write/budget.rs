@@ -1,4 +1,5 @@
-//! Limits the VM steps and bytes that a write can use, and stops the write when it exceeds them (D13).
+//! Limits the SQLite virtual machine (VM) steps that a write can execute and the bytes that it can store, and stops a
+//! write that exceeds either limit (invariant D13).
 
 use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,8 +24,9 @@ const VIRTUAL_TABLE_BYTE_MULTIPLIER: u64 = 16;
 const TIME_LIMIT_SAFETY_FACTOR: u64 = 3;
 /// Minimum size, in pages, of an allocation that counts as a large value toward a statement's memory limit.
 ///
-/// The size exceeds every other allocation that SQLite makes for a running statement. In particular, it exceeds the 20
-/// pages for an empty page cache, which only some replicas allocate and which therefore must not be counted.
+/// The threshold is chosen to exceed the allocations that SQLite makes for a running statement for purposes other than
+/// storing values. In particular, it exceeds the 20 pages that SQLite allocates when its page cache is empty. Only some
+/// replicas make that allocation, so it must not be counted.
 const LARGE_VALUE_PAGES_MIN: u64 = 32;
 
 const STEP_LIMIT_MESSAGE: &str = "statement stopped: it exceeded the limit on virtual machine steps for a write; increase db_timeout to raise \
@@ -36,11 +38,11 @@ const BYTE_LIMIT_MESSAGE: &str = "statement stopped: it stored more bytes than t
 const LARGE_VALUE_LIMIT_MESSAGE: &str = "statement stopped: its long values (text and BLOBs) exceeded the memory limit for a write; process fewer long \
      values at a time";
 
-/// The VM steps and bytes that a write may still use. A write that exceeds its budget is stopped (D13).
+/// The VM steps and bytes that a write may still use. A write that exceeds its budget is stopped (invariant D13).
 ///
-/// The budget measures steps instead of time. The resulting error is the statement's result, so the statement must be
-/// stopped at the same step on every replica. SQLite calls the progress handler every [`STEPS_PER_TICK`] steps, counted
-/// from the start of each execution.
+/// Exceeding the budget produces an error that becomes the statement's result, so the statement must be stopped at the
+/// same point on every replica. The budget therefore measures steps instead of time. SQLite calls the progress handler
+/// every [`STEPS_PER_TICK`] steps, counted from the start of each execution.
 ///
 /// A single step can store a value of any length, so bytes are limited too. Counting bytes is slow and few statements
 /// come near the limit, so a statement first runs without counting. If its WAL writes reach half the limit, the
@@ -53,7 +55,7 @@ const LARGE_VALUE_LIMIT_MESSAGE: &str = "statement stopped: its long values (tex
 /// ```
 ///
 /// The total size of the large values that a statement keeps in memory is also limited ([`crate::limits`]). Some
-/// statements are exempt; see [`StatementFlags::has_step_budget`].
+/// statements are exempt from the step and memory limits; see [`StatementFlags::has_step_budget`].
 #[derive(Default)]
 pub(crate) struct WriteBudget {
     /// The handle through which another thread can stop the running statement, regardless of the remaining budget.
@@ -220,8 +222,8 @@ thread_local! {
     static WAL_BYTES_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
-/// Charges a WAL write to the running statement. Returns false if the statement has used up its WAL allowance, and must
-/// be rolled back and retried with exact byte counting.
+/// Charges a WAL write of `bytes` bytes to the running statement. Returns false if earlier writes have already used up
+/// the statement's WAL allowance. The statement must then be rolled back and retried with exact byte counting.
 pub(crate) fn charge_wal_write(bytes: u64) -> bool {
     let left = WAL_BYTES_LEFT.get();
     WAL_BYTES_LEFT.set(left.saturating_sub(if left == u64::MAX { 0 } else { bytes }));

@@ -1,4 +1,5 @@
-//! Captures the row changes of log entries with SQLite's preupdate hook, and buffers them until they can be committed.
+//! Captures the row changes of log entries with SQLite's preupdate hook, and buffers the changes until the entry has
+//! finished.
 //!
 //! ```text
 //!  hook ──► memory ──► temporary file (beyond 4 MiB) ──► one group per entry, or several for a large entry
@@ -7,11 +8,12 @@
 //! ```
 //!
 //! The hook does not report rollbacks. For example, `INSERT INTO t VALUES(2), (3), (1)` reports two rows before it
-//! fails on a duplicate 1. This module therefore records the buffer length at each statement and savepoint, and
-//! truncates to it on rollback.
+//! fails on a duplicate 1. This module therefore records the buffer length at the start of each statement and
+//! savepoint, and truncates the buffer to that length on rollback.
 //!
-//! Capture must be enabled on all replicas or none (D3). With a preupdate hook installed, SQLite deletes rows one by
-//! one instead of truncating a table, which uses more of the step budget.
+//! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
+//! hook installed, SQLite deletes rows one by one instead of truncating a table, so the same DELETE uses more of its VM
+//! step budget.
 
 use std::collections::HashMap;
 use std::io::{self, Read};
@@ -78,16 +80,16 @@ struct CapturedChanges {
     spool: Spool,
     /// The modified tables. Changes refer to them by index.
     tables: Vec<ModifiedTable>,
-    /// Index of the first element of `tables` that was added since the last schema change. Earlier elements may have
-    /// outdated columns.
+    /// Index of the first element of `tables` that was added since the last schema change. Earlier elements list the
+    /// columns from before that change, so they must not be used for new row changes.
     tables_valid_from: usize,
     /// Cache of encoded [`ChangedTable`]s (a table's name and columns) by table name. Cleared on every schema change.
     encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
-    /// The name of each open savepoint, and the spool length when it was opened.
+    /// The name of each open savepoint, and the length of `spool` when the savepoint was opened.
     savepoints: Vec<(String, u64)>,
     /// The spool length when the current statement started.
     statement_start: u64,
-    /// The highest `sqlite_schema` rowid before the current statement, if it is a `CREATE TABLE … AS`.
+    /// If the current statement is `CREATE TABLE … AS`, the highest rowid in `sqlite_schema` before the statement ran.
     previous_schema_rowid: Option<i64>,
     /// The error that caused changes to be lost, if any.
     failure: Option<io::Error>,
@@ -95,7 +97,7 @@ struct CapturedChanges {
 
 struct ModifiedTable {
     name: Vec<u8>,
-    /// The encoded [`ChangedTable`], or `None` until its columns have been read.
+    /// The encoded [`ChangedTable`], or `None` until the table's column names have been read from the schema.
     encoded: Option<Vec<u8>>,
 }
 
@@ -105,7 +107,8 @@ impl RowChanges {
         self.is_enabled.load(Relaxed)
     }
 
-    /// Enables or disables capture. Large changes spill to temporary files in `dir`.
+    /// Enables or disables capture, and discards any buffered changes. Changes that do not fit in the memory buffer
+    /// spill to a temporary file in `dir`.
     pub(crate) fn set_enabled(&self, is_enabled: bool, dir: &Path) {
         *self.captured.lock() = CapturedChanges {
             dir: dir.to_owned(),
@@ -256,8 +259,8 @@ impl RowChanges {
     }
 }
 
-/// Returns whether changes to `table` are captured. SQLite's internal tables, Quorlite's system tables and `quorlite
-/// run` tables are excluded.
+/// Returns whether changes to `table` are captured. SQLite's internal tables, Quorlite's system tables and the tables
+/// in which `quorlite run` stores application files are excluded.
 pub(crate) fn is_captured_table(table: &[u8]) -> bool {
     let is_internal = table
         .get(..7)
@@ -266,7 +269,8 @@ pub(crate) fn is_captured_table(table: &[u8]) -> bool {
 }
 
 impl CapturedChanges {
-    /// Returns the index of `table` in the group, adding the table if necessary.
+    /// Returns the index of `table` in `self.tables`. Adds the table if it has not been added since the last schema
+    /// change.
     fn table_index(&mut self, table: &[u8]) -> u32 {
         let from = self.tables_valid_from;
         let known = self.tables[from..].iter().position(|known| known.name == table);
@@ -338,7 +342,8 @@ impl Engine<'_> {
         if !row_changes.is_enabled() {
             return Ok(());
         }
-        // `OR FAIL` keeps the rows written before the failing row, in which case `changes()` is nonzero.
+        // A statement with `OR FAIL` keeps the rows written before the failing row. If any rows were kept, `changes()`
+        // is nonzero and their captured changes must be kept too.
         if has_failed && self.changes() == 0 {
             row_changes.rollback_statement();
         }
@@ -381,8 +386,10 @@ impl Engine<'_> {
     }
 
     /// Records the definition and rows of the table that `CREATE TABLE … AS` created. `last` is the highest
-    /// `sqlite_schema` rowid before that statement. The preupdate hook does not report these rows, and a consumer that
-    /// reran the query could get different rows.
+    /// `sqlite_schema` rowid before that statement.
+    ///
+    /// The rows are read from the new table, because the preupdate hook does not report them. Recording only the SQL
+    /// would not be enough: a change feed consumer that reran the query could get different rows.
     fn record_create_table_as(&self, last: i64) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
         self.with_internal("read the table created by CREATE TABLE AS", |cached_connection| {
@@ -393,7 +400,7 @@ impl Engine<'_> {
                     table = Some(String::from_utf8_lossy(name).into_owned());
                 }
             })?;
-            // `IF NOT EXISTS` may have done nothing.
+            // There is no new table if the statement had `IF NOT EXISTS` and the table already existed.
             let Some(table) = table.filter(|table| is_captured_table(table.as_bytes())) else {
                 return Ok(());
             };

@@ -1,4 +1,4 @@
-//! Runs statements on the write connection and classifies their failures (D4).
+//! Runs statements on the write connection and classifies their failures (invariant D4).
 //!
 //! Two kinds of statement share the connection. *User statements* come from clients and are checked by the authorizer.
 //! *Internal statements*, such as `SAVEPOINT quorlite_unit` or an update of `sqlite_quorlite`, bypass the authorizer.
@@ -34,7 +34,7 @@ use crate::write::budget::WriteBudget;
 use crate::write::changes::RowChanges;
 use crate::{disk, limits, system_tables};
 
-// Avoid LIKE in these queries where case matters: a request can enable `case_sensitive_like`.
+// These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
 const SELECT_TABLE_NAMES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
@@ -170,7 +170,7 @@ impl<'a> Engine<'a> {
 
     /// Reloads the schema if a statement with `flags` changed the schema or the planner statistics, so that this
     /// connection has the same state as a newly opened connection. A replica that has restarted then behaves like a
-    /// replica that has not (D3).
+    /// replica that has not (invariant D3).
     ///
     /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
     /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
@@ -186,8 +186,8 @@ impl<'a> Engine<'a> {
         Ok(())
     }
 
-    /// Reloads the schema after a rollback to a savepoint. SQLite discards its parsed schema on such a rollback if any
-    /// earlier entry in the transaction changed the schema.
+    /// Reloads the schema, if necessary, after a rollback to a savepoint. SQLite discards its parsed schema on such a
+    /// rollback if any statement in the transaction changed the schema, even a statement in an earlier log entry.
     pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
         if self.context.schema_changed.load(Relaxed) {
             self.reload_schema(flags.union(StatementFlags::SCHEMA))
@@ -264,8 +264,8 @@ impl<'a> Engine<'a> {
             .store(has_deferred_foreign_keys, Relaxed);
         self.without_authorizer(|cached_connection| {
             for name in found.definitions.keys() {
-                // Preparing a query connects the table. Ignore errors from a missing module; user statements on that
-                // table will fail too.
+                // Preparing a query connects the virtual table. Errors, e.g. from a missing module, can be ignored
+                // here, because user statements on that table will fail too.
                 let sql = format!("SELECT 1 FROM \"{}\"", name.replace('"', "\"\""));
                 if let Ok((Some(mut statement), _)) = cached_connection.prepare(&sql) {
                     statement.exclude_from_cache();
@@ -358,11 +358,12 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the `changes()` SQL
-    /// function.
+    /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the SQL function
+    /// `changes()` or `total_changes()`.
     ///
-    /// SQLite's counter may hold a value left by an internal statement. Our override of the function treats zero as
-    /// "not updated during this statement", and returns the replicated value in `WriterContext::changes` instead.
+    /// SQLite's counter may hold a value left by an internal statement. Quorlite overrides `changes()` with a function
+    /// that treats zero as "not updated during this statement", and in that case returns the replicated value in
+    /// `WriterContext::changes`.
     pub(crate) fn reset_change_count(&self) -> Result<(), SqlError> {
         self.without_authorizer(|cached_connection| {
             system_tables::run_statement(cached_connection, RESET_CHANGES_SQL, &[])
@@ -412,8 +413,8 @@ impl<'a> Engine<'a> {
         self.connection().last_insert_rowid()
     }
 
-    /// Classifies a statement's failure (D4). Returns `Ok` if the error is deterministic and can be recorded as the
-    /// statement's result.
+    /// Classifies a statement's failure (invariant D4). Returns `Ok` if the error is deterministic and can be recorded
+    /// as the statement's result.
     ///
     /// # Errors
     ///
@@ -521,7 +522,8 @@ pub(crate) struct WriterContext {
     has_fts3_or_fts4_tables: AtomicBool,
     /// Whether the schema has a `DEFERRABLE INITIALLY DEFERRED` foreign key.
     has_deferred_foreign_keys: AtomicBool,
-    /// Whether foreign key enforcement was enabled at any point in the writer's current transaction.
+    /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
+    /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
     virtual_tables: Mutex<VirtualTables>,
     /// Number of WAL frames after the last commit.
@@ -555,8 +557,8 @@ pub(crate) struct DroppedTable {
     rows: AtomicI64,
 }
 
-/// An entry's position in its random stream and its remaining step budget, saved so that a retry of the entry can
-/// resume from the same state.
+/// The state of an entry's random number generator and its remaining step budget, saved so that a retry of the entry
+/// can resume from the same state.
 pub(crate) struct ResourceUsage {
     /// Number of words consumed from the entry's random stream.
     random_words: u128,
@@ -583,15 +585,16 @@ impl StatementFlags {
     pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
     /// The statement may add a foreign key to the schema.
     pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
-    /// The statement is a schema change other than `CREATE TABLE … AS`. The user cannot split such a change into
-    /// smaller batches, so the write budget does not apply.
+    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. The user cannot split such a
+    /// statement into smaller batches, so the write budget does not apply. CREATE TABLE is excluded because `CREATE
+    /// TABLE … AS` runs an arbitrary query.
     pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
     /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
     pub(crate) const PRAGMA: Self = Self(1 << 8);
     /// The statement computes an FTS5 rank.
     pub(crate) const FTS_RANK: Self = Self(1 << 9);
-    /// The statement is ALTER TABLE. SQLite may run `PRAGMA quick_check` as part of ALTER TABLE, and the authorizer
-    /// denies that pragma in any other statement.
+    /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the authorizer
+    /// allows that table-valued function when this flag is set.
     pub(crate) const ALTER_TABLE: Self = Self(1 << 10);
     /// The statement is BEGIN.
     pub(crate) const BEGIN: Self = Self(1 << 11);
@@ -603,8 +606,8 @@ impl StatementFlags {
     pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
     /// The statement is DROP TABLE.
     pub(crate) const DROP_TABLE: Self = Self(1 << 15);
-    /// The statement fires a trigger that deletes rows. SQLite may truncate the table without calling any hook, so the
-    /// deleted bytes cannot be counted.
+    /// The statement may fire a trigger that deletes rows. SQLite may then truncate a table without calling any hook,
+    /// so the deleted bytes cannot be counted.
     pub(crate) const TRIGGER_DELETES: Self = Self(1 << 16);
     /// The statement is CREATE VIEW.
     pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
@@ -625,8 +628,8 @@ impl StatementFlags {
     /// Returns whether the statement is subject to the step budget.
     ///
     /// Statements on virtual tables are exempt, because modules run nested statements whose step counters start at
-    /// different values on each replica. Schema changes other than `CREATE TABLE … AS` are exempt because users cannot
-    /// split them into smaller writes.
+    /// different values on each replica. Statements with [`Self::UNSPLITTABLE_DDL`], such as CREATE INDEX, are exempt
+    /// because users cannot split them into smaller writes.
     pub(crate) fn has_step_budget(self) -> bool {
         !self.has(Self::VIRTUAL) && !self.has(Self::UNSPLITTABLE_DDL)
     }
@@ -748,7 +751,7 @@ impl WriterContext {
         *self.denial_reason.lock() = Some(reason);
     }
 
-    /// Returns and clears the reason why the authorizer denied the statement. Returns `None` if nothing was denied.
+    /// Returns and clears the reason why the authorizer denied the statement. Returns `None` if no reason was recorded.
     pub(crate) fn take_denial_reason(&self) -> Option<&'static str> {
         self.denial_reason.lock().take()
     }
@@ -769,7 +772,8 @@ impl WriterContext {
         *self.random.lock() = ChaCha8Rng::seed_from_u64(seed);
     }
 
-    /// Returns the next number in the entry's random stream. Like SQLite's `random()`, it never returns `i64::MIN`.
+    /// Returns the next number from the entry's random number generator. Like SQLite's `random()`, this method never
+    /// returns `i64::MIN`.
     pub(crate) fn next_random(&self) -> i64 {
         match self.random.lock().next_u64() as i64 {
             number if number < 0 => -(number & i64::MAX),

@@ -99,13 +99,15 @@ pub enum SavepointPolicy {
 /// Results carried over from earlier, rolled-back attempts to execute an entry. Use the default for the first attempt.
 #[derive(Default)]
 pub struct RetryState {
-    /// Results of the units that rolled back the transaction, by their position in the entry.
+    /// Results of the units (SQL strings) that made SQLite roll back the transaction, keyed by the unit's position in
+    /// the request.
     pub(super) rolled_back_units: BTreeMap<usize, RolledBackUnit>,
     /// The result of the whole entry, if it is already known. The retry then executes nothing.
     pub(super) finished: Option<Box<FinishedEntry>>,
 }
 
-/// The result of a unit that rolled back the transaction, and the execution state that a retry resumes from.
+/// The result of a unit (one SQL string) that made SQLite roll back the transaction, and the execution state that a
+/// retry resumes from.
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
     /// SQLite's primary result code.
@@ -121,8 +123,8 @@ pub(super) struct FinishedEntry {
     pub(super) counters: ChangeCounters,
 }
 
-/// The replicated change counters. As in rqlite, a statement other than INSERT, UPDATE or DELETE reports the counters
-/// of the most recent such statement.
+/// The replicated values of `last_insert_rowid()`, `changes()` and `total_changes()`. As in rqlite, the result of a
+/// statement such as CREATE TABLE repeats the counters of the most recent INSERT, UPDATE or DELETE.
 #[derive(Clone, Copy)]
 pub(super) struct ChangeCounters {
     pub(super) last_rowid: i64,
@@ -152,7 +154,8 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) is_in_transaction: bool,
     /// Whether the byte budget and the time limit apply. False when loading a dump.
     pub(crate) has_byte_and_time_limits: bool,
-    /// Set when a statement wrote so much to the WAL that the entry must be retried with exact byte counting.
+    /// Set when a statement's WAL writes reach half of its byte limit. WAL size is only an estimate, so the entry must
+    /// then be retried with exact byte counting.
     needs_byte_count: bool,
     /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
     /// the whole schema. See [`SqlLimits::schema_bytes_max`].
@@ -167,7 +170,8 @@ pub(super) struct UnitSavepoint {
     pub(super) is_multi_statement: bool,
 }
 
-/// The outcome of executing one unit (one SQL string of a request). See [`AttemptOutcome`] for the last two variants.
+/// The outcome of executing one unit (one SQL string of a request). `NeedsSavepoints` and `RolledBack` have the same
+/// meaning as in [`AttemptOutcome`].
 pub(super) enum UnitOutcome {
     Done,
     Failed,
@@ -444,7 +448,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Executes one unit, i.e. one SQL string of the request. If `in_savepoint` is true, the caller has opened a
-    /// savepoint and is responsible for rolling back a failure.
+    /// savepoint and must roll back to it if the unit fails.
     pub(super) fn run_unit(&mut self, text: &'a Text, in_savepoint: bool) -> Result<UnitOutcome, Error> {
         let started_at = Instant::now();
         // SQLite stops parsing at the first NUL.
@@ -513,8 +517,8 @@ impl<'a> EntryExecutor<'a> {
         Ok(outcome)
     }
 
-    /// Executes the statements of a unit until one fails. Returns the result of the last statement executed. On
-    /// success, the result carries the combined flags of all the statements.
+    /// Executes the statements of a unit (one SQL string) in order, stopping at the first failure. Returns the result
+    /// of the last statement executed. On success, the result carries the combined flags of all the statements.
     fn run_statements(
         &mut self,
         sql: &str,
@@ -580,7 +584,8 @@ impl<'a> EntryExecutor<'a> {
                         ..output
                     }));
                 }
-                // Append a NUL once. Otherwise SQLite would copy the remaining SQL for every statement.
+                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
+                // all of the remaining SQL each time it prepares a statement.
                 Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
                 Ok(_) => rest = tail,
             }
@@ -666,7 +671,8 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        // A cached statement keeps its step count from earlier executions, which differs between replicas (D3).
+        // A cached statement keeps its step count from earlier executions, and that count differs between replicas.
+        // Reset the count so that the step limit is deterministic (invariant D3).
         execution.reset_steps();
         let budget = &self.engine.context.budget;
         let has_byte_limit = self.has_byte_and_time_limits && flags.has_byte_budget();
@@ -731,8 +737,8 @@ impl<'a> EntryExecutor<'a> {
         }
     }
 
-    /// Propagates a node failure (D4). Otherwise returns the statement's error, with a more specific message if the
-    /// authorizer or a limit caused the failure.
+    /// Returns the outer error if `failure` is a node failure, such as a disk error (invariant D4). Otherwise returns
+    /// the statement's error, with a more specific message if the authorizer or a limit caused the failure.
     pub(super) fn classify_failure(
         &mut self,
         mut failure: StatementFailure,
@@ -759,8 +765,9 @@ impl<'a> EntryExecutor<'a> {
     fn revert_change_count(&mut self) {
         let offset = &self.engine.context.total_changes_offset;
         offset.fetch_sub(self.engine.changes(), Relaxed);
-        // DROP TABLE adds the rows that it deletes for foreign key checks to `total_changes()`, but reports the
-        // previous statement's `changes()`, so leave that value unchanged.
+        // When foreign keys are enforced, DROP TABLE first deletes the table's rows and adds them to `total_changes()`.
+        // Its result still reports the previous statement's `changes()`, so `self.changes` must not be reset for a
+        // schema change.
         if !self.flags.has(StatementFlags::SCHEMA) {
             self.changes = 0;
         }
@@ -806,9 +813,9 @@ impl<'a> EntryExecutor<'a> {
         (!in_savepoint).then(|| self.deferred_violation_error()).flatten()
     }
 
-    /// Records whether SQLite has counted any deferred foreign key violations, so that the count is reset at the end of
-    /// the entry and does not leak into the next entry of the batch. A negative count cannot be detected here; see
-    /// [`DatabaseWriter::needs_own_transaction`].
+    /// Sets the `DEFERS_FOREIGN_KEYS` flag if SQLite has counted any deferred foreign key violations. The flag causes
+    /// the count to be reset by the end of the entry, so that the count does not leak into the next entry of the batch.
+    /// A negative count cannot be detected here; see [`DatabaseWriter::needs_own_transaction`].
     ///
     /// [`DatabaseWriter::needs_own_transaction`]: crate::DatabaseWriter::needs_own_transaction
     pub(super) fn flag_deferred_violations(&mut self) {

@@ -122,7 +122,7 @@ fn abort_with(message: &str) -> DumpStepResult {
 }
 
 impl<'a> ScriptRun<'a> {
-    /// Creates a loader. The dump's `n`th statement, counting from 1, uses the random seed `seed + n`.
+    /// Creates a loader. The `n`th statement of the dump, counting from 1, uses the random seed `seed + n`.
     pub(crate) fn new(engine: Engine<'a>, state: &'a mut ReplicaState, limits: &'a SqlLimits, seed: u64) -> Self {
         Self {
             engine,
@@ -237,8 +237,8 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
-        // The byte budget does not apply, because the dump's size already bounds the data. Neither does the time limit
-        // after which the leader skips an entry.
+        // The byte budget does not apply, because the dump's size already bounds the data. The time limit, which makes
+        // the leader skip a slow entry, does not apply to dumps either.
         executor.has_byte_and_time_limits = false;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
@@ -318,8 +318,8 @@ impl<'a> ScriptRun<'a> {
         }
     }
 
-    /// Inserts the queued virtual tables directly into the schema. Running their definitions would fail, because the
-    /// shadow tables already exist.
+    /// Inserts the queued virtual table definitions directly into `sqlite_schema`. Executing them as CREATE VIRTUAL
+    /// TABLE statements would fail, because the dump has already created the shadow tables.
     fn restore_virtual_tables(&mut self) -> DumpStepResult {
         if self.pending_virtual_tables.is_empty() {
             return Ok(Ok(()));
@@ -384,8 +384,8 @@ impl<'a> ScriptRun<'a> {
         result.map(drop).map_err(Error::sqlite("configure the writer"))
     }
 
-    /// Propagates a node failure (D4). Otherwise aborts the dump with the statement's error, using the authorizer's
-    /// denial reason as the message if there is one.
+    /// Returns the outer error if `error` is a node failure, such as a disk error (invariant D4). Otherwise aborts the
+    /// dump with the statement's error, using the authorizer's denial reason as the message if there is one.
     fn classify_failure(&self, mut error: SqlError) -> DumpStepResult {
         self.engine.check_node_failure(&error)?;
         if let Some(reason) = self.engine.context.take_denial_reason() {
@@ -490,7 +490,7 @@ impl EntryExecutor<'_> {
     }
 }
 
-/// Returns whether SQLite ignores `character` between statements.
+/// Returns whether `character` is whitespace or NUL. SQL that consists only of such characters contains no statement.
 pub(super) fn is_blank(character: char) -> bool {
     character.is_whitespace() || character == '\0'
 }

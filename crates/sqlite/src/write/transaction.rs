@@ -76,8 +76,8 @@ pub(crate) struct TimedStatement<'a> {
     pub(crate) kind: RequestKind,
     pub(crate) clock_us: i64,
     pub(crate) seed: u64,
-    /// VM step limit for this statement. If 0, a query gets the default limit and a write gets the transaction's
-    /// remaining budget.
+    /// VM step limit for this statement. If 0, a query is subject to the default step limit, and a write may use all of
+    /// the transaction's remaining step budget.
     pub(crate) steps_max: u64,
 }
 
@@ -123,8 +123,8 @@ struct ExecutionSummary {
 }
 
 impl TransactionRun {
-    /// Creates the state of a transaction that has just begun. `steps_max` limits the VM steps of all its writes
-    /// combined, and 0 selects the default.
+    /// Creates the state of a transaction that has just begun. `steps_max` limits the total VM steps of all writes in
+    /// the transaction. Pass 0 to use the default limit.
     pub(crate) fn new(counters: SessionCounters, steps_max: u64, is_read_only: bool) -> Self {
         Self {
             state: ReplicaState {
@@ -222,10 +222,10 @@ impl TransactionRun {
 }
 
 /// Hashes what the client receives for a statement: the columns and rows in order, or the error code and message, plus
-/// the session's change counters.
+/// the session's `last_insert_rowid()` and `changes()`. If `is_node_local` is true, `result` can differ between nodes
+/// and is left out of the hash.
 ///
-/// The digest is stored in log entries, so adjacent releases must compute the same value (D11). If `is_node_local` is
-/// true, the result can differ between nodes and is left out of the hash.
+/// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
 fn result_digest(
     result: &StatementResult,
     error_code: Option<i32>,
@@ -299,7 +299,8 @@ impl<'a> EntryExecutor<'a> {
             match output {
                 Err(failure) => return self.classify_failure(failure),
                 Ok(output) if is_last => return Ok(Ok(output)),
-                // Append a NUL once. Otherwise SQLite would copy the remaining SQL for every statement.
+                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
+                // all of the remaining SQL each time it prepares a statement.
                 Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
                 Ok(_) => rest = tail,
             }
@@ -417,8 +418,9 @@ impl<'a> EntryExecutor<'a> {
     }
 }
 
-/// Returns an error if the statement is not allowed inside an interactive transaction: a write in a read-only
-/// transaction (`is_forbidden_write`), or BEGIN, COMMIT or ROLLBACK.
+/// Returns an error if the statement cannot be executed inside an interactive transaction. This applies to BEGIN,
+/// COMMIT and ROLLBACK, and to a write in a read-only transaction, which the caller indicates by setting
+/// `is_forbidden_write`.
 fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbidden_write: bool) -> Option<SqlError> {
     if is_forbidden_write {
         return Some(SqlError {
@@ -462,7 +464,8 @@ impl ExecutionSummary {
 pub enum ReplayOutcome {
     /// All results matched, and the changes are now part of the writer's transaction.
     Committed(ExecutedEntry),
-    /// A result did not match or could not be verified. The transaction had no effect.
+    /// A replayed result differed from the result that the client received, or could not be verified, or the final
+    /// checks (e.g. of deferred foreign keys) failed. The transaction had no effect.
     Conflict(ExecutedEntry),
     /// The transaction failed as with `Conflict`, but SQLite also rolled back the writer's whole transaction. The
     /// caller must reapply the preceding entries of the batch, and then retry this entry in its own transaction,
@@ -560,8 +563,9 @@ fn make_conflict_result(effect: u64) -> ExecutedEntry {
 }
 
 impl TransactionRun {
-    /// Replays the transaction's statements inside a savepoint, and returns whether their changes were kept. If not,
-    /// the changes have been rolled back, either here or by SQLite together with the writer's whole transaction.
+    /// Replays the transaction's statements inside a savepoint, and returns whether their changes were kept. A return
+    /// value of `false` means that the changes have been rolled back: either this method rolled back to the savepoint,
+    /// or SQLite rolled back the writer's whole transaction.
     fn replay(
         &mut self,
         engine: Engine<'_>,
@@ -612,8 +616,8 @@ impl TransactionRun {
                 kind: statement.kind(),
                 clock_us: statement.clock_us,
                 seed: statement.seed,
-                // In the fork, the reads took at most `REPLAYED_READ_STEPS_MAX` steps. A query that takes twice as many
-                // now must be reading different data, so stop it.
+                // If queries are being replayed, they took at most `REPLAYED_READ_STEPS_MAX` steps in the fork. A query
+                // that now takes twice that many steps must be reading different data, so stop it.
                 steps_max: if statement.can_skip {
                     2 * REPLAYED_READ_STEPS_MAX
                 } else {

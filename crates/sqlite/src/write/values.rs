@@ -54,7 +54,7 @@ pub trait Bind<'v> {
     fn parameter_count(&self) -> usize;
     /// Returns the 1-based index of a parameter. `name` includes the prefix character.
     fn parameter_index(&self, name: &str) -> Option<usize>;
-    /// Returns a parameter's name including its prefix, or an empty string for a plain `?`.
+    /// Returns a parameter's name including its prefix, or an empty string for a plain `?`. `index` is 1-based.
     fn parameter_name(&self, index: usize) -> String;
     /// Binds `value` to an existing parameter.
     ///
@@ -188,8 +188,8 @@ const CELL_OVERHEAD_BYTES: u64 = 40;
 const REPLY_TOO_LARGE_MESSAGE: &str =
     "the rows returned by this request exceed the reply size limit; read them with a query instead";
 
-/// Buffered rows from a statement that runs during apply: a write with RETURNING, or a read in a request that also
-/// writes (`/db/request`).
+/// Buffered rows from a statement that runs on the write connection or in an interactive transaction's fork, e.g. a
+/// write with RETURNING, or a read in a `/db/request` request that also writes.
 #[derive(Default)]
 pub(crate) struct CollectedRows {
     columns: Option<Arc<Columns>>,
@@ -252,11 +252,11 @@ impl CollectedRows {
     }
 }
 
-/// Truncates an error message to its share of about 16 MiB, which is divided equally among the statements of a request.
-/// `statements` is the number of statements. A message is never truncated to fewer than 128 bytes.
+/// Truncates an error message so that all messages in one reply total about 16 MiB at most. The total is divided
+/// equally among the `statements` SQL strings of the request, but each message is allowed at least 128 bytes.
 ///
-/// Messages need this separate limit. They cannot count toward the reply size limit, because they can differ between
-/// replicas.
+/// Error messages need this separate limit because they can differ between replicas, and therefore cannot count toward
+/// the deterministic reply size limit.
 pub(crate) fn truncate_error_for_reply(error: SqlError, statements: usize) -> SqlError {
     const MESSAGES_BYTES_MAX: usize = 16 << 20;
     const MESSAGE_BYTES_MIN: usize = 128;

@@ -11,9 +11,12 @@
 //! ```
 //!
 //! Invariants:
-//! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (D2).
-//! * An error returned by this module is a node failure. A statement's failure is part of the reply instead (D4).
-//! * The position that is reported as durable is read before the fsync, never after, so the fsync is sure to cover it.
+//!
+//! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (invariant D2).
+//! * An error returned while applying an entry is a node failure, such as a disk error. A statement's own failure, such
+//!   as a constraint violation, is part of the reply instead (invariant D4).
+//! * The log position that is reported as durable is read before the fsync starts, so the fsync always covers that
+//!   position.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -85,8 +88,8 @@ impl DatabaseWriter {
     /// if SQLite cannot open the database.
     pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         disk::clear_failure();
-        // Treat opening as a small transaction, which skips the free space check, so that a node can start when its
-        // disk is nearly full.
+        // Count the writes made while opening as a new transaction. Small transactions skip the free disk space check,
+        // so a node can start even if its disk is nearly full.
         disk::begin_transaction();
         let last_closed = wal::verify_floor(path)?;
         if last_closed == LastClosedBy::OtherProgram {
@@ -325,7 +328,8 @@ impl DatabaseWriter {
         })
     }
 
-    /// Writes the `sqlite_quorlite` row and commits. The commit is not durable until [`Self::make_durable`] is called.
+    /// Writes the `sqlite_quorlite` row and commits. The commit is not guaranteed to be durable until
+    /// [`Self::make_durable`] is called.
     ///
     /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
     /// roll back.
@@ -381,8 +385,9 @@ impl DatabaseWriter {
         disk::check_failure("truncate the WAL")
     }
 
-    /// Returns whether the caller must commit before applying the next entry. With FTS3, FTS4 or deferred foreign keys,
-    /// an entry's effects could otherwise depend on how this replica batches entries (D3).
+    /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
+    /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
+    /// which would violate determinism (invariant D3).
     pub fn needs_own_transaction(&self) -> bool {
         self.context.needs_own_transaction()
     }
@@ -392,7 +397,7 @@ impl DatabaseWriter {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (D5).
+    /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
         let applied = self.committed.applied;
         fault!(PurgeBeforeDurable, return Ok(applied));
@@ -420,7 +425,7 @@ impl DatabaseWriter {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (D5).
+    /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (invariant D5).
     pub fn finish_checkpoint(&mut self) -> Result<Option<CheckpointProgress>, Error> {
         let applied = self.committed.applied;
         let progress = wal::checkpoint_passive(self.cached_connection.connection())?;
@@ -546,8 +551,8 @@ pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Write
         .map_err(Error::sqlite("set the progress handler"))
 }
 
-/// A handle that interrupts a writer's running statement, either from another thread or after a number of polls. Cheap
-/// to clone.
+/// A handle that interrupts a writer's running statement, either on request from another thread or after a given number
+/// of progress handler calls. The handle is cheap to clone.
 ///
 /// The caller must roll back the interrupted entry, because the point of interruption differs between replicas.
 ///
@@ -606,7 +611,7 @@ impl Interrupt {
     }
 
     /// Returns how long the current entry may run before the leader skips it. Returns `None` if no user statement is
-    /// running, or if the running statement has no time limit, e.g. a schema change or part of a dump.
+    /// running, or if the running statement has no time limit, e.g. CREATE INDEX or a statement in an SQL dump.
     pub fn entry_time_max(&self) -> Option<Duration> {
         let us = self.state.entry_us_max.load(Relaxed);
         (us > 0).then(|| Duration::from_micros(us))

@@ -1,7 +1,8 @@
-//! The change log stores captured row changes on disk for CDC, the change feed and live queries.
+//! The change log stores captured row changes on disk for change data capture (CDC), the change feed and live queries.
 //!
-//! Apply appends the changes of each batch before committing it, and readers tail the files. The log is split into
-//! segment files so that old changes can be deleted. Each file is named after the index that precedes its first entry:
+//! The applier appends the changes of each batch before committing the batch, and readers tail the files. Changes are
+//! stored as [`ChangeGroup`]s, usually one per log entry. The change log is split into segment files so that old
+//! changes can be deleted. Each file is named after the index that precedes its first entry:
 //!
 //! ```text
 //!  DATA_DIR/cdc/00000000000000000812.changes     changes after entry 812
@@ -10,18 +11,20 @@
 //!  └────────┴─────────────────────────────┴─────────────────────────────┴───
 //! ```
 //!
-//! Every batch ends with a group for its last entry, even an empty one. This distinguishes "no changes" from "changes
-//! lost". For example, if one file ends at entry 900 and the next starts after entry 905, readers report a gap from 901
-//! to 905.
+//! Every batch ends with a group for its last entry, even if that entry changed no rows. This distinguishes "no
+//! changes" from "changes lost". For example, if one file ends at entry 900 and the next starts after entry 905,
+//! readers report a gap from 901 to 905.
 //!
 //! Invariants:
-//! * A batch's changes are written before the batch commits in SQLite, and fsynced before the database is. At startup,
-//!   changes after the applied index are truncated, because reapplying those entries captures them again.
-//! * The change log never blocks a write. If the disk is full, the oldest segments are deleted. Changes that still
-//!   cannot be written become a gap between two segments.
+//!
+//! * A batch's changes are written before the batch commits in SQLite, and are fsynced before the database is fsynced.
+//!   At startup, changes after the applied index are truncated, because reapplying those entries captures them again.
+//! * A change log error never makes a write fail. If the disk is full, the oldest segments are deleted. Changes that
+//!   still cannot be written become a gap between two segments.
 //! * Readers see only committed changes.
-//! * A snapshot from another node includes the changes that this node is missing. Those files are stored next to the
-//!   received database, and join the log only when that database becomes current.
+//! * A snapshot from another node includes the segments that this node is missing, if the sender still has them. Those
+//!   files are stored next to the received database, and are moved into the change log only when that database becomes
+//!   current.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -56,8 +59,9 @@ const SEGMENT_FILE_EXTENSION: &str = "changes";
 
 /// Segment size threshold. Once it is reached, the next batch starts a new segment.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
-/// Minimum number of segments in a change log that has reached its size or age limit. Only whole segments are deleted,
-/// so this number sets the granularity of retention.
+/// The number of segments into which the size limit and the age limit are divided. For example, a new segment starts
+/// once the active segment reaches `bytes_max / SEGMENTS_MIN` bytes. Only whole segments are deleted, so this number
+/// sets the granularity of retention.
 const SEGMENTS_MIN: u32 = 8;
 /// Size of the write buffer for a batch's changes.
 const BUFFER_BYTES: usize = 1024 * 1024;
@@ -94,7 +98,7 @@ struct Shared {
     segments: Mutex<VecDeque<Segment>>,
     /// Index of the last entry whose changes can be read.
     last_readable_index: watch::Sender<u64>,
-    /// The last index that CDC has delivered, as far as this node knows.
+    /// The index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node knows.
     delivered: Arc<AtomicU64>,
     /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
     /// delivery.
@@ -143,8 +147,8 @@ impl Segment {
         header
     }
 
-    /// Reads a segment header. Returns the segment and the last index of the previous segment. The caller must fill in
-    /// `through` and `groups`, which the header does not contain.
+    /// Reads a segment header. Returns the segment and the index of the last entry in the previous segment. The caller
+    /// must fill in `through` and `groups`, which the header does not contain.
     fn read_header(path: &Path) -> io::Result<(Self, u64)> {
         let mut header = [0; HEADER_BYTES];
         let file = File::open(path)?;
@@ -259,7 +263,8 @@ impl ChangeLog {
         *self.0.delivery_poll_interval.lock()
     }
 
-    /// Returns the last index that CDC has delivered, as far as this node knows.
+    /// Returns the index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node
+    /// knows.
     pub fn delivered(&self) -> u64 {
         self.0.delivered.load(Ordering::Relaxed)
     }
@@ -391,9 +396,11 @@ fn recover_segment_end(segment: &mut Segment, file: File, applied: u64) -> io::R
 /// The write side of a [`ChangeLog`], owned by the applier.
 pub(crate) struct ChangeWriter {
     log: ChangeLog,
-    /// The active segment. `None` before the first segment is created, and after a write failure.
+    /// The file of the active segment, i.e. the segment being appended to. `None` before the first segment is created,
+    /// and after a write failure.
     file: Option<File>,
-    /// Buffered frames of the current transaction.
+    /// Frames (encoded groups with their length and hash) of the current transaction that have not been written to the
+    /// file yet.
     buffer: Vec<u8>,
     /// Length of the file, including uncommitted frames.
     written: u64,
@@ -442,7 +449,8 @@ impl ChangeWriter {
         let length = u32::try_from(group.limit()).map_err(|_| io::Error::other("a row change is larger than 4 GiB"))?;
         self.buffer.extend_from_slice(&length.to_le_bytes());
         let mut hash = Xxh3::new();
-        // Copy in chunks, so that a large row does not need a large buffer (D12).
+        // Copy in chunks, so that a large row does not need a large buffer and memory use stays bounded (invariant
+        // D12).
         while group.limit() > 0 {
             let start = self.buffer.len();
             self.buffer.resize(start + BUFFER_BYTES.min(group.limit() as usize), 0);
@@ -463,8 +471,8 @@ impl ChangeWriter {
         Ok(())
     }
 
-    /// Like [`Self::append_group`], but for a group that contains no row changes: an end-of-batch marker or a reset
-    /// marker.
+    /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
+    /// a batch, or a reset, i.e. the replacement of the whole database.
     fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
@@ -528,7 +536,7 @@ impl ChangeWriter {
             && let Some(file) = &self.file
             && let Err(error) = file.sync_data()
         {
-            // Never retry a failed fsync (D5). The next write starts a new segment.
+            // Never retry a failed fsync (invariant D5). The next write starts a new segment.
             self.discard_changes(&error);
         }
     }
@@ -633,10 +641,10 @@ impl Applier {
 
     /// Moves the row changes captured since the last call from the SQLite connection to the change log.
     ///
-    /// `next` is the index of the entry that is about to be marked as applied. An entry is usually marked before it
-    /// runs, so the captured changes belong to the previously marked entry. A load is the exception, because it runs
-    /// before it is marked. If the current transaction has not marked any entry yet, the changes therefore belong to
-    /// `next`.
+    /// `next` is the index of the entry that is about to be marked as applied by [`Self::set_applied`]. Most entries
+    /// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
+    /// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
+    /// marked any entry yet, the changes are therefore attributed to `next`.
     pub(super) fn collect_changes(&mut self, next: u64) {
         let Some(open) = &self.open else { return };
         let Some(changes) = &mut self.changes else {

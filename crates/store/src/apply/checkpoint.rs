@@ -22,16 +22,16 @@ use sqlite::wal::Checkpointer;
 use sqlite::{CheckpointProgress, DatabaseOptions, DatabaseWriter, Error, ForkPool, ReaderPool};
 use tracing::warn;
 
-/// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). Crash recovery reads at most a few
-/// times that much.
+/// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
+/// read, normally stays within a few times this size.
 pub(super) const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
-/// Maximum number of frames that the writer copies itself to finish a checkpoint. Copying 1 MiB takes no longer than
-/// the checkpoint's two fsyncs.
+/// The writer finishes a checkpoint itself once at most this many frames remain to be copied. With 4 KiB pages this is
+/// 1 MiB, which typically takes no longer to copy than the checkpoint's two fsyncs take.
 const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
-/// Interactive transactions, which pin the WAL, are aborted when the WAL size reaches this multiple of the checkpoint
-/// threshold.
+/// When the WAL size reaches this multiple of the checkpoint threshold, open interactive transactions are aborted,
+/// because their read snapshots prevent the checkpoint from completing.
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
 /// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
 /// RETRY_GROWTH_DIVISOR` frames.
@@ -44,9 +44,10 @@ type BackfillThread = JoinHandle<(Checkpointer, Result<Option<CheckpointProgress
 pub(super) struct Checkpoints {
     /// WAL size that triggers a checkpoint.
     threshold_frames: u32,
-    /// The readers whose idle snapshots are closed before a checkpoint.
+    /// The pool of read connections. Read snapshots that idle connections keep open are closed before a checkpoint.
     readers: Option<Arc<ReaderPool>>,
-    /// The forks of interactive transactions, which pin the WAL while they are open.
+    /// The forks (private database views) of interactive transactions. An open fork holds a read snapshot, which
+    /// prevents the WAL from restarting.
     forks: Option<Arc<ForkPool>>,
     /// The checkpoint connection, kept for reuse while no backfill is running.
     idle_checkpointer: Option<Checkpointer>,
@@ -109,7 +110,8 @@ impl Checkpoints {
         is_idle && writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)
     }
 
-    /// Advances the checkpoint as far as possible without waiting. Must be called between two batches.
+    /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
+    /// batches.
     ///
     /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
     pub(super) fn advance(
@@ -244,7 +246,8 @@ impl Checkpoints {
         }
     }
 
-    /// Postpones the next attempt until the WAL has grown further. The blocking reader may have finished by then.
+    /// Postpones the next checkpoint attempt until the WAL has grown further. If a reader blocked this attempt, that
+    /// reader may have finished by then.
     fn back_off(&mut self) {
         self.retry_at_frames = self.last_frames + self.threshold_frames / RETRY_GROWTH_DIVISOR;
         self.remaining = None;

@@ -1,4 +1,4 @@
-//! Idempotency keys make it safe to retry a write (D9).
+//! Idempotency keys make it safe to retry a write (invariant D9).
 //!
 //! If a connection drops after a write was sent, the sender cannot know whether the write was committed. For example,
 //! the leader may have replicated `UPDATE account SET balance = balance - 10` and crashed before it responded. A blind
@@ -6,10 +6,12 @@
 //! stored, every node skips its statements and returns the stored reply.
 //!
 //! There are two kinds of keys, and both are part of the replicated state:
+//!
 //! * A *client key* is chosen by a client. It is stored with its reply, by default for a day if the size limit allows.
-//! * A *forward key* is attached by a node that forwards a write to the leader, which covers the common case of a lost
-//!   response. It is a sequence number, stored as one bit in a sliding window. The reply is cached only in this node's
-//!   memory. Each process has two series of forward keys, and each series has its own window.
+//! * A *forward key* is attached by a node that forwards a write to the leader, so that the node can retry if the
+//!   leader's response is lost. The key is a sequence number, stored as one bit in a sliding window. The reply is
+//!   cached only in memory. Each process generates two independently numbered series of forward keys, and each series
+//!   has its own window.
 //!
 //! ```text
 //!  forward keys    highest ──────────────────── highest − WINDOW_SIZE
@@ -20,14 +22,19 @@
 //!                                              reply  reply  reply      at most a quarter of the size limit
 //! ```
 //!
-//! Windows are limited by count rather than by age: a new window evicts the least recently used one. An evicted client
-//! key is indistinguishable from a new key, so a client can also state when it first sent the write.
+//! Windows do not expire. Once there are [`WINDOWS_MAX`] windows, a new window evicts the least recently used window.
+//!
+//! An evicted client key is indistinguishable from a new key. A client can therefore also state when it first sent the
+//! write, which lets the applier determine whether the key may have been evicted.
 //!
 //! Invariants:
-//! * Which keys are stored and evicted depends only on the log. The limits are part of each entry (D3).
+//!
+//! * Which keys are stored and evicted depends only on the log, because each entry carries the age and size limits
+//!   (invariant D3).
 //! * A forwarded write, or a write that states when it was first sent, never runs if its key may have been evicted. It
-//!   is rejected with an unknown outcome.
-//! * A clock jump does not expire keys, because at most [`AGE_STEP_MAX_US`] is counted between two consecutive keys.
+//!   is rejected with an error that reports its outcome as unknown.
+//! * A clock jump cannot expire all keys, because stored keys age by at most [`AGE_STEP_MAX_US`] each time a new key is
+//!   added.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -42,7 +49,7 @@ const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
 /// Number of sequence numbers that a window covers. Must exceed the number of forwarded writes that a node can have in
 /// flight.
 const WINDOW_SIZE: u64 = 4096;
-/// Maximum number of forward key windows. A node uses two new windows after each restart, one for each series of
+/// Maximum number of forward key windows. After each restart, a node uses up to two new windows, one for each series of
 /// forward keys.
 const WINDOWS_MAX: usize = 1024;
 /// Maximum number of replies to forwarded writes that are cached in memory.
@@ -81,7 +88,8 @@ pub(super) struct IdempotencyKeys {
 /// ends at the most recent key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KnownKeys {
-    /// The keys of all writes after this index are stored. 0 if no key has ever been evicted.
+    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
+    /// evicted.
     pub since_index: u64,
     /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
     pub since_us: i64,
@@ -315,7 +323,7 @@ const REPLY_BYTES_DIVISOR: u64 = 4;
 const ESTIMATED_KEY_BYTES: u64 = 100;
 /// Storage overhead of a reply, in addition to its content.
 const REPLY_OVERHEAD_BYTES: u64 = 16;
-/// Maximum amount, in microseconds, by which stored keys age between two consecutive keys. This cap prevents a forward
+/// Maximum amount, in microseconds, by which the stored keys age when a new key is added. This cap prevents a forward
 /// clock jump from expiring all keys.
 const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
 /// Maximum number of keys that a single write evicts, and also the maximum number of replies. Evicting this many
@@ -364,8 +372,8 @@ fn store_client_key(
         clock_us,
         ..StoredKey::default()
     });
-    // Key ages use a logical clock that never goes backward and advances by a bounded step, so that a leader with a
-    // wrong clock cannot expire all keys.
+    // Key ages use a logical clock that never goes backward and advances by a bounded step, so that a leader with an
+    // incorrect system clock cannot expire all keys.
     let elapsed_us = clock_us.saturating_sub(last.clock_us).max(0);
     let step_us = elapsed_us.min(AGE_STEP_MAX_US);
     fault!(AgeByClock, let step_us = elapsed_us);

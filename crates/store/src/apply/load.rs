@@ -1,4 +1,5 @@
-//! Applies loads, which import a database file or an SQL dump through the log, and replaces the current database.
+//! Applies loads, which import a database file or an SQL dump through the log. A database file replaces the current
+//! database, and an SQL dump is executed against it.
 //!
 //! A load can be much larger than a log entry, so it arrives as a series of `LoadChunk` entries followed by one `Load`
 //! entry. Every node appends the chunks to a staging file. Only the final entry changes the user's data, so an upload
@@ -8,14 +9,16 @@
 //! ```text
 //!  Chunk ──► written to the staging file ──► the file's valid length commits with the batch
 //!  Load  ──► SQL text: executed in its own transaction
-//!            database file: given the state as of this entry, then swapped in as the current database
+//!            database file: replicated state is copied in, then the file becomes the current database
 //! ```
 //!
 //! Invariants:
-//! * The valid part of a staging file depends only on the log (D3). The node that proposes a load has checked the
-//!   file's integrity.
+//!
+//! * The valid part of a staging file depends only on the log (invariant D3). The node that proposes a load has checked
+//!   the file's integrity.
 //! * A staging file is deleted only after the entry that made it obsolete is durable.
-//! * Like any commit, a file replaces the database only if no skip has been requested for its entry by then.
+//! * A file replaces the database only if no skip has been requested for its `Load` entry. The same check precedes
+//!   every ordinary commit.
 
 use std::fs::File;
 use std::io::Read;
@@ -60,7 +63,8 @@ pub trait Generations: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]. If the cause is resource exhaustion, nothing has changed. Any other error is fatal.
+    /// Returns [`Error::Io`]. If the cause is resource exhaustion, such as a full disk, nothing has changed. Any other
+    /// error is fatal.
     fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, Error>;
     /// Returns whether `membership`, as encoded by the Raft module, contains exactly one node.
     fn is_single_node(&self, membership: &[u8]) -> bool;
@@ -103,8 +107,8 @@ impl Applier {
         });
     }
 
-    /// Returns whether there are staging files or loads in progress. If so, startup must scan the log to restage their
-    /// chunks.
+    /// Returns whether any staging files exist or any loads are in progress. If so, the node must scan the log at
+    /// startup and pass the chunks to [`Self::restage_chunk`].
     pub fn has_loads(&self) -> Result<bool, Error> {
         let files = self.loads.as_ref().map(|loads| loads.staging.is_empty()).transpose()?;
         Ok(files == Some(false) || !self.database().writer.loads()?.is_empty())
@@ -164,8 +168,8 @@ impl Applier {
             .any(|load| load.last_index > index))
     }
 
-    /// Fsyncs the staging files. Must be called before the database is made durable, because the chunks can then be
-    /// purged from the log.
+    /// Fsyncs the staging files. Must be called before the database is made durable, because from then on the log
+    /// entries that contain the chunks may be purged.
     pub(super) fn flush_loads(&mut self) -> Result<(), Error> {
         self.loads.as_mut().map_or(Ok(()), |loads| loads.staging.sync())
     }
@@ -359,8 +363,8 @@ impl Applier {
     }
 
     /// Advances the database clock to the load's timestamp. The new value is derived from the last committed clock
-    /// value, so the result is the same whether or not running an SQL dump has already advanced the clock. The load
-    /// must be the only entry in its transaction.
+    /// value, so the result is the same even if running an SQL dump has already advanced the clock. The load must be
+    /// the only entry in its transaction.
     fn advance_clock(&mut self, clock_us: i64) {
         let writer = &mut self.database_mut().writer;
         writer.state_mut().clock_us = clock::next_timestamp(writer.committed().clock_us, clock_us);
@@ -376,7 +380,8 @@ impl Applier {
         self.applied_before_reopen = self.applied();
         let GenerationSwitch { current, previous } = switch()?;
         let checkpoints = self.close_database()?;
-        // This deletes the old directory, unless readers are still using it.
+        // Dropping the handle deletes the previous generation's directory, unless readers are still using that
+        // generation.
         drop(previous);
         self.open_database(&current.database(), checkpoints)?;
         fault!(ForgetKey, self.forget_keys()?);

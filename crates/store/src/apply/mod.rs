@@ -1,4 +1,5 @@
-//! Applies committed log entries to SQLite. Each batch runs as one SQLite transaction, and each entry gets a reply.
+//! Applies committed log entries to SQLite. A batch of entries normally runs as one SQLite transaction, and each entry
+//! gets a reply.
 //!
 //! Sharing a transaction amortizes the cost of the commit, but it must not be observable, because replicas batch the
 //! same entries differently. For example, suppose that entries 7, 8 and 9 form a batch and entry 8 fires a trigger that
@@ -15,14 +16,19 @@
 //! This code is synchronous and single-threaded. The caller drives it, either on a thread or in the simulator.
 //!
 //! Invariants:
+//!
 //! * The applied index, the idempotency keys and the data commit together, so each entry takes effect exactly once
-//!   (D2).
-//! * Replies, the effect hash and the content do not depend on batch boundaries (D3).
-//! * Statements follow the cluster settings stored in the database, never this node's flags (D3).
-//! * An [`Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead (D4).
-//! * Running out of disk space or memory is neither, because the entry may have succeeded on other replicas. The batch
-//!   is rolled back and retried when resources are available.
-//! * The index range of a transaction is recorded in the [`crash_guard`] before the transaction begins.
+//!   (invariant D2).
+//! * Replies, the effect hash ([`LastApplied::effect`]) and the database content do not depend on batch boundaries
+//!   (invariant D3).
+//! * Statements follow the cluster settings stored in the database, never this node's command-line flags (invariant
+//!   D3).
+//! * An [`Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead
+//!   (invariant D4).
+//! * Running out of disk space or memory is not fatal. It is not recorded as the statement's result either, because the
+//!   entry may have succeeded on other replicas. The batch is rolled back and retried when resources are available.
+//! * Before a transaction begins, its index range is recorded in the [`CrashGuard`], which detects entries that crash
+//!   the process.
 
 pub mod changes;
 mod checkpoint;
@@ -86,8 +92,8 @@ pub struct Applier {
     /// if the replacement or reopening fails.
     applied_before_reopen: LastApplied,
     options: DatabaseOptions,
-    /// The entries that must be skipped. A `Skip` entry usually comes later in the log than its target, so this shared
-    /// handle notifies the applier of the skip before the applier reaches the `Skip` entry.
+    /// The entries that must be skipped. A `Skip` entry usually comes later in the log than the entry that it targets,
+    /// so other components use this shared handle to notify the applier before it reaches the `Skip` entry.
     skips: Arc<Skips>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     crash_guard: Arc<CrashGuard>,
@@ -96,12 +102,12 @@ pub struct Applier {
     loads: Option<Loads>,
     /// Hashes of committed states, which the consistency check compares between replicas.
     state_hashes: Arc<StateHashes>,
-    /// Number of entries between two effect hashes.
+    /// The effect hash is recorded at every log index that is a multiple of this number.
     hash_interval: u64,
     /// Effect hashes of the current transaction, which are published when the transaction commits.
     pending_hashes: Vec<StateHash>,
     recovery_hints: Option<RecoveryHints>,
-    /// Selects the batches that are applied inline.
+    /// Selects the batches that are applied inline, i.e. on the caller's thread instead of the apply thread.
     inline_policy: InlineApplyPolicy,
     /// Set when a batch ran out of resources and its rollback has not completed yet.
     needs_rollback: bool,
@@ -145,7 +151,8 @@ pub struct LastApplied {
     /// The effect hash: a rolling hash over the effects of all applied entries. Replicas compare this hash to detect
     /// divergence.
     pub effect: u64,
-    /// The timestamp of the latest entry, in microseconds since the Unix epoch.
+    /// The timestamp of the latest applied write, in microseconds since the Unix epoch, or 0 if nothing has been
+    /// written.
     pub clock_us: i64,
 }
 
@@ -168,7 +175,7 @@ pub(crate) struct PublishedState {
     pub wants_changes: Arc<AtomicBool>,
 }
 
-/// When this process last applied a VACUUM and a whole-database ANALYZE.
+/// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MaintenanceTimes {
     pub vacuum: Option<Instant>,
@@ -195,7 +202,7 @@ enum CommitOutcome {
     Committed,
     /// SQLite rejected the commit for a reason other than a node failure.
     Failed(String),
-    /// The transaction executed an entry that must be skipped.
+    /// Nothing was committed, because the transaction executed an entry for which a skip has been requested.
     NeedsSkip,
 }
 
@@ -240,8 +247,9 @@ impl Applier {
         self.database_mut().checkpoints.set_threshold(frames);
     }
 
-    /// Registers the connection pools that can block a checkpoint. Checkpoints close the idle snapshots of `readers`,
-    /// and abort the transactions in `forks` when the WAL grows too large.
+    /// Registers the connection pools that can block a checkpoint. Checkpoints end the read transactions that idle
+    /// connections in `readers` keep open, and abort the interactive transactions in `forks` if the WAL grows too
+    /// large.
     pub fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>) {
         self.database_mut().checkpoints.set_reader_pools(readers, forks);
     }
@@ -307,13 +315,14 @@ impl Applier {
 
     /// Applies `batch`, which must directly follow the last applied entry, and returns one reply per entry.
     ///
-    /// On return, the entries are committed in SQLite but not fsynced. The log provides their durability. Blocks on
-    /// disk I/O only when the page cache overflows.
+    /// On return, the entries are committed in SQLite but not necessarily fsynced. They are still durable, because they
+    /// can be reapplied from the Raft log. This method can block on disk I/O, e.g. for a page cache miss or a
+    /// checkpoint.
     ///
     /// # Errors
     ///
-    /// Any error is a failure of this node, which must stop applying. Entries before the failing one may have been
-    /// applied. To get their replies after resource exhaustion, use [`Self::apply_prefix`].
+    /// Any error is a failure of this node, which must stop applying. Entries before the failing entry may have been
+    /// applied. To get their replies after running out of disk space or memory, use [`Self::apply_prefix`].
     ///
     /// # Panics
     ///
@@ -403,7 +412,8 @@ impl Applier {
     ///
     /// # Errors
     ///
-    /// A failed checkpoint is fatal and is never retried (D5).
+    /// Any error is fatal, because a failed fsync must never be retried (invariant D5). Running out of disk space or
+    /// memory only postpones the checkpoint and is not an error.
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
         let Some(open) = self.open.as_mut().filter(|_| !self.needs_rollback) else {
             return Ok(());
@@ -599,7 +609,8 @@ impl Applier {
     }
 
     /// Rolls back the current transaction and applies `entry` again. Used when a skip was requested while the entry was
-    /// running. The second attempt waits until the skip request is either committed or abandoned.
+    /// running. Before it starts, the second attempt waits until the `Skip` entry is committed or the skip request is
+    /// abandoned.
     fn reapply(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
         self.rollback()?;
         if runs_outside_transaction(entry) {
@@ -689,7 +700,8 @@ impl Applier {
     }
 
     /// Applies a `Settings` entry. The first such entry initializes the cluster settings. Later `Settings` entries can
-    /// change only the SQLite version in the settings, so that all nodes switch versions at the same entry (D11).
+    /// change only the SQLite version in the settings, so that all nodes switch versions at the same entry (invariant
+    /// D11).
     fn apply_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
         let stored = ClusterSettings::decode_stored(&self.database().writer.state().settings);
         let is_compatible = |stored: &ClusterSettings| {

@@ -93,7 +93,7 @@ impl Applier {
     ///
     /// # Errors
     ///
-    /// A failed fsync is fatal and is never retried (D5).
+    /// A failed fsync is fatal and is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
         // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
         // that those entries wrote must therefore be fsynced first.

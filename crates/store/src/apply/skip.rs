@@ -35,7 +35,8 @@ mod tests;
 const DIVERGED_MESSAGE: &str = "the cluster skipped this entry after this node had already executed it; this node has diverged and must resync \
      from another node";
 
-/// Maximum number of skipped or to-be-skipped entries that the database lists.
+/// Maximum number of entry indexes in the database's skip list, which contains entries that were skipped or will be
+/// skipped.
 const SKIPS_MAX: usize = 64;
 
 /// Maximum number of announced skips to keep. In practice far fewer are pending at a time, because an entry is skipped
@@ -61,12 +62,12 @@ struct State {
     blocked: BTreeMap<u64, usize>,
     /// The index of the entry that is being applied, and when its first attempt started.
     running: Option<(u64, Instant)>,
-    /// How long the running entry may wait for memory to become available. `None` while the entry is executing or is
-    /// waiting for another resource.
+    /// How long the running entry may wait for memory before it counts as overdue. `None` while the entry is executing
+    /// or is waiting for another resource, such as disk space.
     memory_wait_max: Option<Duration>,
     /// Entries up to this index are committed or being committed in SQLite, and can no longer be skipped.
     sealed_index: u64,
-    /// Set while a batch is applied inline, when [`Skips::begin_entry`] must not wait.
+    /// Set while a batch is applied inline on an async worker thread, where [`Skips::begin_entry`] must not block.
     is_nonblocking: bool,
     interrupt: Interrupt,
 }
@@ -92,8 +93,8 @@ impl Skips {
         self.state.lock().is_nonblocking = is_nonblocking;
     }
 
-    /// Marks entry `index` as running, and returns whether it must be skipped. Waits while the entry is blocked. In
-    /// nonblocking mode, a blocked entry is interrupted instead.
+    /// Marks entry `index` as running, and returns whether it must be skipped. Waits while the entry is blocked by a
+    /// pending skip request. In nonblocking mode, requests an interrupt and returns false instead of waiting.
     pub(crate) fn begin_entry(&self, index: u64) -> bool {
         let mut state = self.state.lock();
         state.memory_wait_max = None;
@@ -143,8 +144,8 @@ impl Skips {
         state.sealed_index = state.sealed_index.min(applied);
     }
 
-    /// Marks entry `index` as still running while it waits for a retry. If `memory_wait_max` is set, the entry becomes
-    /// overdue once that much time has passed since its first attempt started.
+    /// Marks entry `index` as still running while it waits for a retry. If `memory_wait_max` is set,
+    /// [`Self::overdue_entry`] reports the entry once that much time has passed since its first attempt started.
     pub(crate) fn mark_waiting(&self, index: u64, memory_wait_max: Option<Duration>) {
         let mut state = self.state.lock();
         state.running.get_or_insert((index, Instant::now()));
@@ -247,14 +248,17 @@ impl Drop for EntryBlock {
 }
 
 impl Applier {
-    /// Returns the indexes that the database lists as skipped or to be skipped.
+    /// Returns the skip list stored in the database: the indexes of entries that were recently skipped or will be
+    /// skipped.
     pub(crate) fn skipped_indexes(&self) -> Vec<u64> {
         self.database().writer.committed().skips.clone()
     }
 
-    /// Applies a `Skip` entry whose target is entry `index`. If the target comes later in the log, the target is
-    /// recorded so that it will be skipped. If the target comes earlier, an announcement must already have made this
-    /// node skip it, or else this node has diverged.
+    /// Applies a `Skip` entry whose target is entry `index`.
+    ///
+    /// If the target comes later in the log, it is recorded so that it will be skipped. If the target comes earlier,
+    /// this node must already have skipped it in response to [`Skips::announce`]. Otherwise this node has executed the
+    /// target and diverged, and an error is returned.
     pub(super) fn apply_skip(&mut self, entry: &Entry, index: u64) -> Result<WriteReply, Error> {
         let is_listed = self.database().writer.state().skips.contains(&index);
         if !is_listed && index < entry.position.index {

@@ -1,13 +1,14 @@
-//! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see `health`).
+//! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see the `health` module).
 //!
-//! All nodes hash at the same log indexes. For example, each node records its effect hash after entries 256, 512 and so
-//! on. If two nodes report different hashes for index 512, at least one of them has diverged.
+//! All nodes hash at the same log indexes. For example, each node records its effect hash, a running hash of the
+//! results of all entries, after entries 256, 512 and so on. If two nodes report different hashes for index 512, at
+//! least one of them has diverged.
 //!
-//! The hashes are kept only in memory, because a process cannot verify what an earlier process did. They are cleared
-//! when the database is replaced.
+//! The hashes are kept only in memory, because after a restart they could not be trusted to describe the database on
+//! disk. They are cleared when the database is replaced.
 //!
 //! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries. It is
-//! visible to other nodes only after that entry has committed.
+//! visible to other nodes only after that entry has been committed in SQLite.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 //!
 //! In production the applier has a dedicated thread, because a write can take a long time. Short batches run inline on
 //! the caller's thread ([`Executor::try_run_inline`]), and a [`Watchdog`] detects when they block. The simulator runs
-//! everything on one thread. The applier behaves the same in all cases. A node failure in a job stops the executor, and
-//! no further entries are applied (D4).
+//! everything on one thread. The applier behaves the same in all cases. After a node failure in a job, such as a disk
+//! error, no further entries are applied (invariant D4).
 //!
 //! ```text
 //!  state machine ─┬─ short batch ────────┐
@@ -38,7 +38,8 @@ mod tests;
 /// batch at a time.
 const QUEUED_JOBS_MAX: usize = 16;
 
-/// The applier between jobs. `None` after [`Executor::close`], or after a job has panicked.
+/// The slot that stores the applier between jobs. It is `None` after [`Executor::close`], or after a job has panicked
+/// or failed to replace the database.
 type SharedApplier = Option<Box<Applier>>;
 
 type Job = Box<dyn FnOnce(&mut SharedApplier) + Send>;
@@ -116,7 +117,7 @@ impl Executor {
     }
 
     /// Runs a short `job` on the current thread. Returns `None` without running the job if the applier is busy or
-    /// closed, or if this thread must not block.
+    /// closed, if another job is already running inline, or if inline jobs are disabled because there is no watchdog.
     pub(crate) fn try_run_inline<R>(&self, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
         let run = || run_job(&mut *self.applier.try_lock()?, job);
         match &self.thread {
@@ -133,7 +134,7 @@ impl Executor {
     ///
     /// # Errors
     ///
-    /// If the fsync fails. The node must then stop (D5).
+    /// If the fsync fails. The node must then stop (invariant D5).
     pub(crate) async fn make_durable(&self) -> io::Result<(Option<Position>, Option<Bytes>)> {
         // Use a single job, so that no entry is applied between reading the membership and the position.
         let result = self.run(|applier| {
@@ -152,7 +153,8 @@ impl Executor {
     ///
     /// # Errors
     ///
-    /// If the fsync fails or `through` has not been applied yet. The log must not be purged in that case (D6).
+    /// If the fsync fails or `through` has not been applied yet. The log must not be purged in that case (invariant
+    /// D6).
     pub(crate) async fn make_durable_through(&self, through: Position) -> io::Result<()> {
         if self.durable_below.load(Ordering::Acquire) > through.index {
             return Ok(());
@@ -202,8 +204,8 @@ fn stopped_error() -> io::Error {
     io::Error::other("this node has stopped applying log entries")
 }
 
-/// Maximum number of entries in an inline batch. Larger batches occur only under load, when the cost of waking the
-/// apply thread is shared by many entries.
+/// Maximum number of entries in an inline batch. Larger batches gain little from running inline, because the cost of
+/// waking the apply thread is shared by many entries.
 const INLINE_ENTRIES_MAX: usize = 8;
 
 /// Maximum number of interrupt checks per inline batch, which limits how long the batch can run. SQLite's progress
@@ -375,9 +377,10 @@ const WATCHDOG_INTERVAL: Duration = Duration::from_millis(5);
 ///
 /// Handing a microsecond of work to another thread costs tens of microseconds, so short jobs run inline. But even a
 /// write to a cached page can wait for the disk, and only one Tokio worker polls the sockets. If that worker blocks in
-/// a task while the others are parked, no requests are served. The watchdog thread therefore checks every few
-/// milliseconds while there are inline jobs. If it sees the same job twice, it wakes another worker, which takes over
-/// polling (D10).
+/// a task while the other workers are parked, no requests are served.
+///
+/// The watchdog thread therefore checks every few milliseconds while there are inline jobs. If the same job is running
+/// at two consecutive checks, the watchdog wakes another worker, which takes over polling (invariant D10).
 ///
 /// ```text
 ///  job ──► no other job running? ──► run inline ──► done

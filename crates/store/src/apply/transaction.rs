@@ -1,8 +1,8 @@
 //! Applies the commit or abort of an interactive transaction.
 //!
-//! Both entries carry the transaction's idempotency key, so whichever comes first in the log decides the outcome. For
-//! example, if the response to a COMMIT is lost, an abort with the same key either returns the stored result of the
-//! COMMIT or guarantees that the COMMIT never takes effect.
+//! The `Transaction` entry (the commit) and the `Abort` entry both carry the transaction's idempotency key, so
+//! whichever comes first in the log decides the outcome. For example, if the response to a COMMIT is lost, an abort
+//! with the same key either returns the stored result of the COMMIT or guarantees that the COMMIT never takes effect.
 //!
 //! ```text
 //!  Transaction ──► key stored? ──yes──► return the stored outcome

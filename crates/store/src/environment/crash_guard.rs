@@ -1,8 +1,8 @@
 //! Prevents crash loops by identifying and blocking a log entry that crashes the process.
 //!
-//! A committed entry is applied again after every restart. If it triggers a segfault or the OOM killer, the node would
-//! never stay up. The guard therefore writes the index range of each batch to a file before the batch is applied, and
-//! inspects that file at startup:
+//! A committed entry that has not finished applying is attempted again after every restart. If it triggers a segfault
+//! or the OOM killer, the node would never stay up. The [`CrashGuard`] therefore writes the index range of each batch
+//! to a file before the batch is applied, and inspects that file at startup:
 //!
 //! ```text
 //!  batch ──► write first and last index ──► transaction ──► commit
@@ -12,16 +12,18 @@
 //!                 └─ one entry ──► count the crash; block the entry after two crashes
 //! ```
 //!
-//! A blocked entry pauses apply, just like a full disk does (`raft::progress::ApplyWait`). This is local state and not
-//! the entry's result (D4), so other nodes may have applied the entry.
+//! A blocked entry pauses apply, just like a full disk does (see `raft::progress::ApplyWait`). Blocking is local to
+//! this node and is never recorded as the entry's result (invariant D4), because other nodes may have applied the
+//! entry.
 //!
 //! Invariants:
+//!
 //! * A crash counts only if exactly one entry was being applied. Requested shutdowns, disk failures and reboots do not
 //!   count.
 //! * The file is written once per batch and never fsynced, because it only has to survive a process crash. It needs no
 //!   second write after the commit, because a range that the database has already applied is ignored.
-//! * The guard never skips an entry. A blocked entry is retried after a delay, at an operator's request, with more
-//!   memory, or by a different version.
+//! * The guard never skips an entry. A blocked entry is retried after a delay, at an operator's request, or when the
+//!   node restarts with more memory or a different version.
 
 use std::io;
 use std::path::Path;
@@ -124,7 +126,7 @@ struct CrashRecord {
     /// The random ID of the last process that crashed, which prevents counting a crash twice.
     #[prost(fixed64, tag = "3")]
     process_id: u64,
-    /// When the next startup detected the crash, in microseconds since the Unix epoch.
+    /// When the crash was detected, i.e. the time of the following startup, in microseconds since the Unix epoch.
     #[prost(int64, tag = "4")]
     detected_us: i64,
     /// A hash of the Quorlite and SQLite versions that the crashed process was running.
@@ -164,7 +166,8 @@ impl CrashGuard {
             read => read?,
         };
         let mut isolate_through = 0;
-        // The file is never fsynced, so it is only meaningful if the machine has not rebooted since it was written.
+        // The `applying` file is never fsynced, so it is only meaningful if the machine has not rebooted since it was
+        // written.
         if let Some(previous) =
             previous.filter(|previous| previous.boot_id_hash == current.boot_id_hash && previous.last > applied)
         {
@@ -183,7 +186,7 @@ impl CrashGuard {
         }
         if crash.is_some_and(|crash| crash.index <= applied) {
             if let Err(error) = statefile::remove(&path) {
-                // This is harmless, because the file refers to an entry that is already applied.
+                // The leftover `crash` file is harmless, because it refers to an entry that has already been applied.
                 warn!(%error, "could not remove obsolete crash file");
             }
             crash = None;
@@ -340,7 +343,8 @@ impl ApplyingRecord {
 }
 
 impl CrashRecord {
-    /// Decides whether the `current` process must block the entry. Returns `None` if the entry may be applied.
+    /// Decides whether the process described by `current` must block the entry that caused these crashes. Returns
+    /// `None` if the entry may be applied.
     fn decide_whether_to_block(self, current: &ApplyingRecord, now_us: i64) -> Option<BlockedEntry> {
         if self.crashes < CRASHES_MAX {
             return None;

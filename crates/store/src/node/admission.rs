@@ -1,4 +1,5 @@
-//! Admission control: delays writes while a slow entry is being applied, then admits fast writes first.
+//! Admission control: delays writes while a slow entry is being applied, then admits fast writes first. A write is
+//! expected to be fast if the last write with the same [`WriteFingerprint`] was fast.
 //!
 //! ```text
 //!                             ┌─ its fingerprint was fast before ────────────┐
@@ -7,9 +8,9 @@
 //! ```
 //!
 //! Once a write is in the log, it runs even if its client has timed out, and no other write can overtake it. A client
-//! that sends a series of slow writes could therefore block all other clients for minutes. With admission control, such
-//! a client delays an application's usual writes by only one entry at a time. Slow writes that arrive together are
-//! still all admitted.
+//! that sends a series of slow writes could therefore block all other clients for minutes. With admission control, a
+//! fast write waits only for the slow entries that are already in the log, usually just one. Slow writes that arrive at
+//! the same time are still all admitted.
 
 use std::time::Duration;
 
@@ -70,13 +71,13 @@ impl Node {
             .and_then(WriteFingerprint::from_action);
         let fast_fingerprint = fingerprint.filter(|fingerprint| admission.fast_fingerprints.contains(*fingerprint));
         let mut _priority = None;
-        // The COMMIT of the write lock's holder also has priority. Fast writes wait for that lock, so making the COMMIT
-        // wait for the fast writes would block both.
+        // The COMMIT of the transaction that holds the write lock also has priority. Fast writes wait for that lock, so
+        // if the COMMIT waited for the fast writes, they would block each other.
         let has_priority = fast_fingerprint.is_some() || lock_guard.is_some_and(WriteLockGuard::is_held);
         if self.must_wait_for_admission(has_priority) {
             _priority = fast_fingerprint.map(|_| PriorityGuard::new(admission));
-            // This future is boxed, like the wait for a permit below, so that it does not enlarge the future of writes
-            // that never wait.
+            // Box this future, like the permit future below, so that it does not increase the size of `propose_write`'s
+            // own future. Most writes never wait here.
             Box::pin(self.wait_for_admission(has_priority, deadline)).await?;
             proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
             // Forget the fingerprint, so that a write that has become slow loses its priority. The fingerprint is added

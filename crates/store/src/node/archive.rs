@@ -8,9 +8,11 @@
 //!  base backup at 100 ──► segment 101–230 ──► segment 231–240 ──► …
 //! ```
 //!
-//! A segment records the revision after its last entry, so that the replay can detect divergence.
+//! A segment that ends at the last applied entry also records the database's [`Revision`] at that point, so that the
+//! replay can detect divergence.
 //!
 //! Invariants:
+//!
 //! * Only applied entries are exported, so every archived entry is committed.
 //! * A segment lists which of its entries were skipped, even if the skip command comes later in the log.
 
@@ -96,9 +98,10 @@ impl Node {
 
     /// Returns a base backup ([`backup::BackupKind::Archive`]) of the cluster's initial state: an empty database to
     /// which only entry 0, the initial membership, has been applied. The backup is rebuilt from the log in the empty
-    /// directory `scratch`, so it is available on any node, even after later writes have been applied.
+    /// directory `scratch`, so it is available even after later writes have been applied.
     ///
-    /// Returns `None` if entry 0 has been purged, or if it belongs to the cluster that this one was recovered from.
+    /// Returns `None` if entry 0 has been purged, or if entry 0 belongs to an earlier cluster from which this cluster
+    /// was recovered.
     pub fn build_initial_backup(&self, scratch: PathBuf) -> BoxFuture<'_, Result<Option<Vec<u8>>, Error>> {
         Box::pin(async move {
             let (log, runner) = (self.inner.log.clone(), self.inner.environment.runner);
@@ -190,13 +193,16 @@ pub struct ArchiveSegment {
     /// Indexes of skipped entries. May include entries outside this segment.
     #[prost(uint64, repeated, tag = "4")]
     pub skips: Vec<u64>,
-    /// The log archive has no gaps between this index and the end of this segment. Set by the archiver.
+    /// The log archive has no gaps between the log index in this field and the end of this segment. Set by the
+    /// archiver.
     #[prost(uint64, tag = "5")]
     pub contiguous_after: u64,
-    /// The release that applied the entries. Replaying them with a different release may produce different content.
+    /// The Quorlite and SQLite versions that applied the entries; see [`release_name`]. Replaying the entries with a
+    /// different release may produce different content.
     #[prost(string, tag = "6")]
     pub release: String,
-    /// Content hashes from recent verifications. Verification is slow, so most of them refer to earlier segments.
+    /// Content hashes from recent verifications. Verification runs in the background and is slow, so these hashes
+    /// usually refer to entries in earlier segments.
     #[prost(message, repeated, tag = "7")]
     pub content_hashes: Vec<VerifiedContent>,
     /// Clock regressions in this segment and earlier ones. The archiver sets this with
@@ -309,9 +315,10 @@ impl ArchivedEntry {
 /// A description of an entry, for operators who search the log archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryDescription {
-    /// When the entry was proposed, in microseconds since the Unix epoch. `None` if the entry does not change any data.
+    /// When the entry was proposed, in microseconds since the Unix epoch. `None` unless the entry is a write, an
+    /// interactive transaction or a completed load.
     pub time_us: Option<i64>,
-    /// The entry's SQL statements, or a summary of its action. Empty if the entry does not change any data.
+    /// The entry's SQL statements, or a summary of a load. Empty for other kinds of entry.
     pub text: String,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
@@ -384,7 +391,7 @@ pub struct ClockRegression {
     /// Index of the first write after the jump.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// Timestamp of the last write before the jump, in microseconds since the Unix epoch.
+    /// The highest write timestamp between the previous regression and this jump, in microseconds since the Unix epoch.
     #[prost(sint64, tag = "2")]
     pub before_us: i64,
     /// Timestamp of the first write after the jump.
@@ -406,7 +413,8 @@ impl MonotonicRange {
     ///
     /// If a clock was wrong around that time, several ranges can match, and the log does not show which is correct. For
     /// example, if the clock jumped from 12:10 back to 12:00, then 12:05 occurs twice. A range whose last timestamp is
-    /// later than `now_us` was written with a wrong clock, so such a range is returned only if no other range matches.
+    /// later than the current time, `now_us`, must have been written while a clock was ahead. Such a range is returned
+    /// only if no other range matches.
     pub fn all_containing(time_us: i64, clock_regressions: &[ClockRegression], now_us: i64) -> Vec<Self> {
         let (mut first, mut since_us) = (0, i64::MIN);
         let (mut plausible, mut implausible) = (Vec::new(), Vec::new());
@@ -453,10 +461,11 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Performs point-in-time recovery by applying archived entries to a base backup, without Raft.
 ///
 /// Invariants:
+///
 /// * Entries are applied as on a running node: in log order and exactly once.
-/// * A skipped entry is marked as skipped before the replay reaches it.
-/// * The replay stops if it diverges from the cluster. It compares the effect hash after each segment, and the content
-///   hash at each index where the cluster ran a verification.
+/// * An entry that the cluster skipped is also skipped by the replay.
+/// * The replay stops if it diverges from the cluster. It compares the [`Revision`] after each segment that records
+///   one, and the content hash at each index where the cluster ran a verification.
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
@@ -471,7 +480,8 @@ pub struct ArchiveReplay {
 }
 
 impl ArchiveReplay {
-    /// Starts a replay in the empty directory `dir` from a base backup ([`backup::BackupKind::Archive`]). Blocks.
+    /// Starts a replay in the empty directory `dir` from a base backup ([`backup::BackupKind::Archive`]). This call
+    /// blocks.
     ///
     /// `extensions` must include all of the cluster's extensions that are not built in, or the database cannot be
     /// opened. `runner` determines whether the replay may use threads.
@@ -514,7 +524,8 @@ impl ArchiveReplay {
         })
     }
 
-    /// Applies the entries of `segment` up to the recovery target, ignoring any that were already applied. Blocks.
+    /// Applies the entries of `segment` up to the recovery target, ignoring any that were already applied. This call
+    /// blocks.
     ///
     /// # Errors
     ///
@@ -661,8 +672,8 @@ impl ArchiveReplay {
         }
     }
 
-    /// Writes the content to `file` as a SQLite database without Quorlite's internal tables, and returns its size.
-    /// Blocks.
+    /// Writes the replayed content to `file` as a SQLite database without Quorlite's internal tables, and returns the
+    /// number of bytes written. This call blocks.
     pub fn save_database(&self, file: &mut File) -> Result<u64, Error> {
         let mut bytes = 0;
         self.stream_database(&mut |chunk| {
@@ -673,7 +684,7 @@ impl ArchiveReplay {
         Ok(bytes)
     }
 
-    /// Opens a snapshot for a backup, like [`Node::begin_backup`]. Blocks.
+    /// Opens a snapshot of the replayed database for a backup, like [`Node::begin_backup`]. This call blocks.
     pub fn begin_backup(
         &self,
         kind: &backup::BackupKind,
@@ -710,13 +721,14 @@ fn divergence_error(index: u64) -> Error {
 /// The point at which a replay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecoveryTarget {
-    /// The last entry proposed at or before this time, in microseconds since the Unix epoch.
+    /// Stop before the first write whose timestamp is later than this time, in microseconds since the Unix epoch.
     Time(i64),
-    /// Like `Time`, but within the given range. Disambiguates a time that occurs more than once in the log.
+    /// Like `Time`, but only timestamps within the given range of entries are considered. This disambiguates a time
+    /// that occurs more than once in the log because a clock jumped backward.
     TimeIn(i64, MonotonicRange),
-    /// The entry at this index, or the last available entry before it.
+    /// Stop after the entry at this index, or at the end of the archive if that comes first.
     Index(u64),
-    /// The end of the archive.
+    /// Stop at the end of the archive.
     End,
 }
 

@@ -1,8 +1,8 @@
 //! Streams backups from a consistent snapshot of the local database, and identifies database revisions.
 //!
-//! An open snapshot prevents SQLite from resetting the WAL, so a slow client must not keep it open. If a client reads
-//! too slowly, the rest of the backup is spilled to an anonymous temporary file at disk speed. The snapshot is then
-//! released, and the client is served from that file.
+//! An open snapshot prevents SQLite from resetting the WAL, so a slow client must not keep the snapshot open. If a
+//! backup takes too long (see [`SPILL_DELAY`]), the rest of the backup is spilled to an anonymous temporary file at
+//! disk speed. The snapshot is then released, and the client is served from that file.
 //!
 //! SQLite files are sent in large chunks without copying, and each buffer is reused once its chunk has been sent.
 
@@ -25,8 +25,8 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::raft::{codec, membership};
 
-/// Maximum chunk size for a SQLite file. Each chunk costs a few thread switches regardless of its size, and only a few
-/// are in memory at a time.
+/// Maximum chunk size for a backup in SQLite file format. Chunks are large because each chunk costs a few thread
+/// switches regardless of its size. Memory use stays low because only a few chunks exist at a time.
 const FILE_CHUNK_BYTES: usize = 256 * 1024;
 
 /// Size of the first chunk. Later chunks double in size up to [`FILE_CHUNK_BYTES`]. Starting small lets the simulator,
@@ -44,13 +44,13 @@ const SPILL_DELAY: Duration = Duration::from_secs(5);
 const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(3600);
 
 impl Node {
-    /// Streams a backup of the local database to `sink`. Blocks, so run it off the async runtime.
+    /// Streams a backup of the local database to `sink`. This call blocks, so do not make it on an async worker thread.
     ///
     /// # Errors
     ///
-    /// Returns [`sqlite::Error::Interrupted`] if `sink` stops or `cancel` is triggered. For [`BackupKind::Archive`],
-    /// returns [`sqlite::Error::LoadInProgress`] while a load is in progress, because the backup would not include its
-    /// staged chunks.
+    /// Returns [`sqlite::Error::Interrupted`] if `sink` returns `ControlFlow::Break` or `cancel` is triggered. For
+    /// [`BackupKind::Archive`], returns [`sqlite::Error::LoadInProgress`] while a `/db/load` import is in progress,
+    /// because the backup would not include the chunks that the import has staged so far.
     pub fn backup(
         &self,
         kind: &BackupKind,
@@ -112,7 +112,7 @@ pub enum BackupKind {
 pub enum BackupChunk<'p> {
     /// A large buffer that can be forwarded without copying.
     Large(Bytes),
-    /// A slice of any length. The receiver should batch these into larger chunks.
+    /// A slice of any length. The receiver should combine consecutive slices into larger chunks before sending them.
     Small(&'p [u8]),
 }
 
@@ -137,7 +137,7 @@ pub struct BackupSnapshot {
 }
 
 impl BackupSnapshot {
-    /// Streams the backup to `sink`. Blocks. See [`Node::backup`] for errors.
+    /// Streams the backup to `sink`. This call blocks. See [`Node::backup`] for errors.
     pub fn write(self, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
         match self.source {
             SnapshotSource::Database(database) => stream_file(*database, self.generation.db_dir(), sink),
@@ -304,10 +304,12 @@ fn append_to_spill_file(spill_file: &mut Option<TemporaryFile>, dir: &Path, chun
 pub struct Revision {
     /// The applied index. It also advances for entries that do not change the content.
     pub index: u64,
-    /// The content ID. It is the same on every node and across restarts, changes with every write or load, and is
-    /// unique to the cluster.
+    /// The content ID, which consists of the cluster ID, the effect hash and the timestamp of the last write. At a
+    /// given log index, the ID is the same on every node and across restarts. It changes with every write or load that
+    /// is executed.
     pub id: String,
-    /// The generation number of the local database file, which changes when a load replaces the file.
+    /// The generation number of the local database file. It changes whenever the file is replaced, e.g. by a load or by
+    /// a snapshot from the leader.
     pub generation: u64,
     /// Whether nothing has ever been written or loaded.
     pub is_pristine: bool,
@@ -316,13 +318,13 @@ pub struct Revision {
 }
 
 impl Revision {
-    /// Returns whether both revisions have the same content. Both must come from the same process, because generation
-    /// numbers are local to a node.
+    /// Returns whether `self` and `other` identify the same content. Both revisions must come from the same process,
+    /// because generation numbers are local to a node.
     pub fn has_same_content(&self, other: &Self) -> bool {
         self.id == other.id && self.generation == other.generation
     }
 
-    /// Returns whether the revision ID `id` belongs to the same cluster.
+    /// Returns whether the revision ID `id` belongs to the same cluster as this revision.
     pub fn is_same_cluster(&self, id: &str) -> bool {
         let cluster = |id: &str| id.split('-').next().map(str::to_owned);
         cluster(&self.id) == cluster(id)

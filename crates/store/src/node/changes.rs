@@ -34,13 +34,15 @@ impl Node {
         published.captures_changes.load(Ordering::Relaxed)
     }
 
-    /// Requests change capture for the cluster. The leader receives the request within a few seconds.
+    /// Requests change capture for the cluster. The leader normally receives the request at its next consistency check,
+    /// within a few seconds.
     pub fn request_change_capture(&self) {
         let published = &self.inner.raft_node.progress.apply_status;
         published.wants_changes.store(true, Ordering::Relaxed);
     }
 
-    /// Enables change capture starting with the next entry, unless it is already enabled (leader only).
+    /// Enables change capture starting with the next entry, unless capture is already enabled. Must be called on the
+    /// leader.
     pub fn enable_change_capture(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             // The initial settings of a new cluster may already enable capture.

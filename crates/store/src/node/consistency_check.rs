@@ -51,8 +51,9 @@ const RESYNC_BACKOFF_MIN: Duration = Duration::from_secs(1);
 
 const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// Number of election timeouts without a leader after which a quarantined node runs for election anyway, since it may
-/// have the only complete log. If the node wins, it transfers leadership immediately.
+/// A quarantined or blocked node normally does not run for election. If the cluster has had no leader for this many
+/// election timeouts, the node runs anyway, since it may have the only complete log. If it wins, it then transfers
+/// leadership.
 const LEADERLESS_ELECTION_TIMEOUTS_MAX: u32 = 10;
 
 /// Runs consistency checks until the node stops or is dropped.
@@ -93,7 +94,7 @@ struct HealthMonitor {
     tie: Option<HashPoint>,
     resync_task: Option<JoinHandle<()>>,
     /// When this node last knew of a leader. Tracked only while the node avoids running for election because it is
-    /// quarantined or blocked.
+    /// quarantined or blocked on a log entry.
     leader_seen_at: Option<Instant>,
     /// When this node last requested a verification because of suspected corruption.
     verification_requested_at: Option<Instant>,
@@ -384,7 +385,8 @@ fn format_node_names(members: &[ClusterMember], nodes: &BTreeSet<NodeId>) -> Str
 /// The result of comparing the replicas' hashes.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct HashComparison {
-    /// Diverged nodes, each with its first mismatch and the majority that it differs from.
+    /// The diverged nodes. Each maps to its first mismatching hash and to the nodes that form the majority for that
+    /// hash.
     minority: BTreeMap<NodeId, (HashPoint, BTreeSet<NodeId>)>,
     /// The first mismatch that no majority resolves.
     tie: Option<HashPoint>,
@@ -399,16 +401,19 @@ type HashPoint = (HashKind, u64);
 /// voters agree on a different hash.
 ///
 /// Invariants:
-/// * A decision requires a majority of all voters, not just of those that responded.
+///
+/// * A decision requires a majority of all voters, not just of the voters that responded.
 /// * A read replica can be found to have diverged, but has no vote.
 /// * A node and the peer that it received its database from count as one independent vote until a verification confirms
-///   them. A decision also requires a majority of independent votes. With three nodes, a diverged node and its copy
-///   therefore tie with the third. With five, the other three outvote them.
-/// * A mismatch is ignored if a later verification no longer finds it, which means that the affected rows were
-///   overwritten. The nodes that agreed at the time may have been copies of each other.
-/// * Corruption never wins a vote. If SQLite's integrity check fails on one node and passes on another at the same
-///   index, the corrupt nodes lose regardless of their number, and their content hashes at that index are ignored.
-///   Otherwise nodes that received a corrupt database could outvote the intact nodes and spread the corruption to them.
+///   the received database. A decision also requires a majority of independent votes. In a three-node cluster, a
+///   diverged node and its copy therefore tie with the third node. In a five-node cluster, the other three nodes
+///   outvote them.
+/// * A mismatch is ignored if a later verification no longer finds it, e.g. because the affected rows were overwritten.
+///   The earlier majority is not reliable, because the nodes that agreed at the time may have been copies of each
+///   other.
+/// * If SQLite's integrity check passes on a voter and fails on other nodes at the same index, the corrupt nodes count
+///   as diverged regardless of their number, and their content hashes at that index are ignored. Otherwise nodes that
+///   received a corrupt database could outvote the intact nodes and spread the corruption to them.
 fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<StateHash>>) -> HashComparison {
     let mut points: BTreeMap<HashPoint, NodesByHash> = BTreeMap::new();
     for (node, state_hashes) in reports {
@@ -423,8 +428,8 @@ fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<State
     let is_superseded = |node: &NodeId, (_, index): HashPoint| confirmed.get(node).is_some_and(|last| *last > index);
     for (point, hashes) in points.into_iter().filter(|(_, hashes)| hashes.len() > 1) {
         let Some(majority) = quorum_view.majority(&hashes) else {
-            // Without a majority, report a tie only if no later verification has resolved the mismatch and lagging
-            // voters cannot still break the tie.
+            // No hash has a majority. Report a tie, unless a later verification has resolved the mismatch or lagging
+            // voters can still break the tie.
             let is_resolved = hashes.values().flatten().all(|node| is_superseded(node, point));
             if !is_resolved && !quorum_view.can_still_decide(reports, point, &hashes) {
                 result.tie.get_or_insert(point);
@@ -482,7 +487,8 @@ fn exclude_corrupt(
         let mut reporters = |hash| hashes.remove(&hash).unwrap_or_default();
         let (intact, failed) = (reporters(INTACT), reporters(CORRUPT));
         if intact.is_disjoint(voters) {
-            // No voter passed the check. A read replica has no vote, so its intact database only causes a tie.
+            // No voter passed the check. A read replica has no vote, so if a read replica passed while other nodes
+            // failed, report a tie instead of declaring those nodes diverged.
             if !intact.is_empty() && !failed.is_empty() {
                 tie.get_or_insert(point);
             }
@@ -513,7 +519,8 @@ type NodesByHash = BTreeMap<u64, BTreeSet<NodeId>>;
 /// The voters, grouped so that nodes whose databases are copies of each other count as one independent vote.
 struct QuorumView {
     voters: BTreeSet<NodeId>,
-    /// Maps each node to the representative of its group.
+    /// Maps each node to a node that represents its group. Nodes are in the same group if their databases are
+    /// unverified copies of each other.
     origins: BTreeMap<NodeId, NodeId>,
 }
 
@@ -581,12 +588,13 @@ impl QuorumView {
     }
 }
 
-/// A persistent schedule for recurring work such as verification. The next run is due one interval after the last, even
-/// across restarts.
+/// A persistent schedule for recurring work such as verification. The next run is due one interval after the last run,
+/// even across restarts.
 ///
-/// The wall-clock time of the last run is stored in the data directory. A clock jump can make the next run early, or
-/// delay it once by up to an interval. A power failure can have the same effect, because the file is not fsynced: a
-/// failed fsync would have to stop the node (D5).
+/// The wall-clock time of the last run is stored in a file in the data directory. A clock jump can make the next run
+/// early, or delay it once by up to an interval. A power failure can have the same effect, because the file is not
+/// fsynced. This is deliberate: a failed fsync would have to stop the node (invariant D5), and the file is not
+/// important enough for that.
 #[derive(Debug)]
 pub(crate) struct PersistentSchedule {
     path: PathBuf,

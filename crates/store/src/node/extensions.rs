@@ -1,8 +1,9 @@
 //! Enables a set of SQLite extensions once it is available on every member.
 //!
-//! All replicas must run each entry with the same extensions, so a node's flags only make extensions available. Each
-//! node includes them in the health report that `node::consistency_check` collects. To add an extension, an operator
-//! changes the flags and does a rolling restart. The old set stays enabled until the last node is back.
+//! All replicas must run each entry with the same extensions, so a node's flags make extensions available but do not
+//! enable them. Each node lists its available extensions in the health report that `node::consistency_check` collects.
+//! To add an extension, an operator changes the flags and does a rolling restart. The old set stays enabled until the
+//! last node has restarted.
 //!
 //! ```text
 //!  same set available on all nodes? ──no──► reported in the status and the log
@@ -126,7 +127,8 @@ fn decide_extensions(enabled: &[ExtensionId], lists: &[MemberExtensions<'_>]) ->
     }
     let all: Option<Vec<&[ExtensionId]>> = lists.iter().map(|(_, available)| available.as_deref()).collect();
     if let Some(all) = all.and_then(merge_extension_lists) {
-        // Preserve the known library hashes for other platforms.
+        // If the new set names the same libraries as the enabled set, keep the enabled set's library hashes for
+        // platforms that no current member runs on.
         return ExtensionDecision::Enable(merge_extension_lists([enabled, all.as_slice()]).unwrap_or(all));
     }
     let available = |(name, available): &MemberExtensions<'_>| match available {
@@ -176,8 +178,8 @@ fn set_pending_reason(inner: &Inner, reason: Option<String>) {
     *known = reason;
 }
 
-/// Checks that a joining node has the extensions that are needed to apply the cluster's writes. `joiner` contains the
-/// settings derived from that node's flags.
+/// Checks that a joining node was started with the same extensions that are enabled in the cluster. `joiner` contains
+/// the settings derived from that node's flags.
 ///
 /// # Errors
 ///

@@ -30,21 +30,22 @@ use crate::node::{Node, maintenance};
 use crate::raft::codec;
 use crate::raft::proposal::EntryPayload;
 
-/// Batch size for scanning the log at startup.
+/// Maximum number of bytes to read at a time when the log is scanned at startup.
 const LOG_SCAN_BYTES: usize = 4 * 1024 * 1024;
 
 /// How long a `/boot` import waits for the log to be purged. The import succeeds even if the wait times out.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// While other clients are writing, a load pauses after each chunk for this multiple of the time that the chunk took.
-/// The load then occupies the log only a third of the time, so most other writes do not wait for a 128 KiB chunk to be
-/// fsynced.
+/// While other clients are writing, a load pauses after each chunk. The pause is the time that it took to commit and
+/// apply the chunk, multiplied by this factor. The load then occupies the log only about a third of the time, so most
+/// other writes do not wait for a 128 KiB chunk to be fsynced.
 const CHUNK_PAUSE_FACTOR: u32 = 2;
 
 /// Maximum pause between chunks, so that a load still makes progress on a busy node.
 const CHUNK_PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// The quarantine reason after a power failure during a load.
+/// The reason that a node reports for entering quarantine if a power failure may have lost chunks of an unfinished
+/// load.
 pub const LOST_CHUNKS_REASON: &str = "data uploaded for an unfinished load may have been lost in a power failure, and the Raft log no longer \
      contains that data";
 
@@ -72,7 +73,8 @@ impl Node {
             let reply = self
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
                 .await?;
-            // This chunk accounts for one proposal. Any others came from concurrent writes.
+            // This chunk accounts for one of the proposals made since the call began. Any others came from concurrent
+            // writes.
             if self.inner.budget.acquired_count() > proposals_before + 1 {
                 tokio::time::sleep((started.elapsed() * CHUNK_PAUSE_FACTOR).min(CHUNK_PAUSE_MAX)).await;
             }
@@ -96,8 +98,8 @@ impl Node {
                 // applied on this node.
                 self.propose(Command::new(None), timeout).await?;
                 if let Some(reason) = self.validate_staged_file(&request).await? {
-                    // Omit the idempotency key. Otherwise a retry would get this entry's reply and appear to have
-                    // succeeded.
+                    // Discard the load without the client's idempotency key. Otherwise, a retry of the request would
+                    // receive the stored reply of the successful discard, and the load would appear to have succeeded.
                     let discard = LoadRequest {
                         form: LoadFormat::Cancel,
                         key: None,
@@ -229,8 +231,8 @@ impl Node {
                 let at = metrics.purged.as_ref().map_or(0, |at| at.index);
                 (at >= reply.index).then_some(())
             });
-            // A timeout is harmless. If a new node replays the log before the purge, the node stops at the boot entry
-            // and then receives a snapshot.
+            // A timeout is harmless. If a new node replays the log before the purge, the new node cannot apply the
+            // `/boot` entry, because the uploaded file is not in the log. That node then receives a snapshot.
             let _ = tokio::time::timeout(PURGE_TIMEOUT, purged).await;
             Ok(())
         })
@@ -250,7 +252,7 @@ impl Node {
 pub struct LoadRequest {
     /// The load ID.
     pub load_id: u64,
-    /// Total size of all chunks.
+    /// Total size of all chunks, in bytes.
     pub bytes: u64,
     /// The type of the uploaded data, which determines how the data is applied.
     pub form: LoadFormat,
@@ -275,7 +277,7 @@ pub(crate) struct LoadChecks {
 /// A running validation of an uploaded database file, as reported by `/status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoadCheck {
-    /// Size of the file.
+    /// Size of the file, in bytes.
     pub bytes: u64,
     /// When the validation started.
     pub started: Instant,
@@ -296,7 +298,7 @@ impl LoadChecks {
         *self.running.lock()
     }
 
-    /// Waits for any other validation to finish, then registers a new one for a file of size `bytes`.
+    /// Waits for any other validation to finish, then registers the validation of a file that is `bytes` bytes long.
     async fn begin(&self, bytes: u64) -> LoadCheckGuard<'_> {
         let guard = self.lock.lock().await;
         let check = LoadCheck {
@@ -346,11 +348,13 @@ impl Drop for LoadCheckGuard<'_> {
     }
 }
 
-/// Enables loads in `applier`, and restages the chunks of unfinished loads that are still in the log.
+/// Enables loads in `applier`. Chunks of unfinished loads that are still in the log are written to their staging files
+/// again (restaged).
 ///
-/// Returns a reason if this node must resync. Staged chunks are fsynced when the log is purged, and later chunks can
-/// normally be restaged from the log. After a power failure, however, the log may end before SQLite's applied index.
-/// Chunks that the database records as staged may then be missing from both the log and the staged file.
+/// Returns a reason if this node must resync, i.e. download a fresh copy of the database. Staged chunks are fsynced
+/// when the log is purged, and later chunks can normally be restaged from the log. After a power failure, however, the
+/// log may end before SQLite's applied index. Chunks that the database records as staged may then be missing from both
+/// the log and the staged file.
 pub(crate) fn resume_loads(
     applier: &mut Applier,
     databases: &Arc<Databases>,
@@ -411,7 +415,8 @@ impl Generations for Databases {
     }
 
     fn is_single_node(&self, membership: &[u8]) -> bool {
-        // This process wrote the membership, and an undecodable one would have been detected at startup.
+        // Treating a decoding error as `false` is safe. The membership was either encoded by this process or already
+        // decoded successfully at startup.
         codec::decode_stored_membership(membership).is_ok_and(|stored| stored.membership().nodes().count() == 1)
     }
 }

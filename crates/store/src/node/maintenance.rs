@@ -35,15 +35,16 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// that other programs are filling the disk.
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
-/// When less than this much disk space remains above the watermark, the oldest segments of the change log are deleted
-/// so that writes can continue.
+/// When free disk space is less than this many bytes above the watermark, the oldest segments of the change log (the
+/// captured row changes) are deleted so that writes can continue.
 const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Minimum time between snapshots. Under full load, the entry count threshold alone would trigger several snapshots per
 /// second, and each snapshot fsyncs everything that SQLite has written.
 const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// How often idle pooled forks, the connections that interactive transactions run on, are closed.
+/// How often unused connections are closed in the pool of forks. A fork is the private view of the database in which an
+/// interactive transaction runs.
 const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Factor by which the log may exceed its usual length for a follower that is slow or is receiving a snapshot.
@@ -106,7 +107,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     }
 }
 
-/// Runs at most one task at a time. Requests are ignored while the previous task is still running.
+/// Runs at most one task at a time. `spawn_if_idle` does nothing while the previous task is still running.
 #[derive(Default)]
 struct TaskSlot(Option<JoinHandle<()>>);
 
@@ -122,7 +123,7 @@ impl TaskSlot {
 #[derive(Default)]
 struct ObservedCluster {
     leader: Option<u64>,
-    /// Log ID of the membership entry.
+    /// Log ID of the latest membership entry.
     membership: Option<LogId>,
     /// The term in which this node is the leader, and when that was first observed.
     leader_since: Option<(u64, Instant)>,
@@ -150,7 +151,8 @@ fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
         if *config.log_id() != observed.membership {
             observed.membership = *config.log_id();
             inner.raft_node.addresses.update(config.membership());
-            // A recovered node may receive entries from before the recovery, which list the old cluster's members.
+            // Adopt the cluster ID only from a membership that includes this node. After quorum-loss recovery, a node
+            // may receive entries from before the recovery, which list the old cluster's members.
             if config.membership().get_node(&inner.peer.id.0).is_some() {
                 let cluster = membership::cluster_id(config.membership());
                 inner.environment.transport.set_cluster_id(cluster);
@@ -216,18 +218,21 @@ fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
     inner.raft_node.with_metrics(find_member)
 }
 
-/// Finishes pending membership changes, and waits until a quorum has committed them.
+/// Performs at most one pending membership change, and waits until it is committed, fails or times out.
 async fn finish_membership_changes(inner: Arc<Inner>) {
     inner.raft_node.run_pending_change(&inner.peer).await;
 }
 
-/// Size limit for the trailing entries that are retained after a snapshot for followers that lag slightly.
+/// Size limit for the trailing entries, which are kept in the log after a snapshot so that followers that lag slightly
+/// can catch up. `Config::retained_log_bytes` can raise this limit.
 const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// Completes checkpoints and takes a snapshot if one is due. Both steps first wait for the batch that is being applied.
+/// Advances WAL checkpoints, and takes a snapshot if `can_snapshot` is true and a snapshot is due. Both steps first
+/// wait for the batch that is being applied.
 async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
     if inner.raft_node.progress.health.quarantine.is_active() {
-        // Apply is suspended, and the writer may have stopped in the middle of a transaction.
+        // A quarantined node does not apply entries, and its write connection may have stopped in the middle of a
+        // transaction.
         return;
     }
     finish_checkpoints(&inner).await;
@@ -301,7 +306,8 @@ fn limit_log_retention_for_slow_followers(inner: &Inner) {
     progress.set_retain_from(from);
 }
 
-/// Returns the index below which entries are no longer retained for slow followers, or 0 if the purge can still wait.
+/// Returns the index below which entries are no longer retained for slow followers. Returns 0 if the number of entries
+/// waiting to be purged is still within the limit.
 fn retention_cutoff(purge_target: u64, purged: u64, snapshot_entries: u64) -> u64 {
     let unpurged = purge_target.saturating_sub(purged);
     if unpurged > snapshot_entries.saturating_mul(SLOW_FOLLOWER_LOG_RETENTION_FACTOR) {
@@ -358,7 +364,7 @@ pub(crate) async fn purge_through(inner: &Arc<Inner>, index: u64) -> Result<(), 
     inner.raft_node.trigger_purge(index).await
 }
 
-/// Takes a snapshot at `applied` or later, and returns its index.
+/// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.
 async fn take_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
     match tokio::time::timeout(SNAPSHOT_TIMEOUT, request_snapshot(inner, applied)).await {
         Ok(result) => result,
@@ -454,7 +460,8 @@ pub(crate) async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
     }
 }
 
-/// Free space on the data directory's disk, as last measured by the maintenance loop.
+/// Free space on the data directory's disk, as last measured by the maintenance loop. Writes are rejected while the
+/// free space is below `watermark` bytes.
 pub(crate) struct DiskSpace {
     dir: PathBuf,
     watermark: u64,
@@ -485,7 +492,7 @@ impl DiskSpace {
         }
     }
 
-    /// Returns the free space above the watermark.
+    /// Returns the number of free bytes above the watermark, or 0 if free space is below the watermark.
     pub(crate) fn headroom_bytes(&self) -> u64 {
         self.free.load(Ordering::Relaxed).saturating_sub(self.watermark)
     }
@@ -509,8 +516,9 @@ impl Inner {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::DiskFull`] below the watermark. While apply is suspended, returns [`Error::TransferInProgress`]
-    /// if another voter is about to take over, and [`Error::ApplyPaused`] otherwise.
+    /// Returns [`Error::DiskFull`] if free disk space is below the watermark. If this node has paused applying entries,
+    /// returns [`Error::TransferInProgress`] if another voter is about to become the leader, and [`Error::ApplyPaused`]
+    /// otherwise.
     pub(crate) fn check_writable(&self) -> Result<(), Error> {
         self.disk_space.check()?;
         match self.raft_node.progress.apply_wait.reason() {
@@ -520,8 +528,8 @@ impl Inner {
         }
     }
 
-    /// Returns whether this node should give up leadership, because it is blocked on an entry while another voter is
-    /// applying entries normally.
+    /// Returns whether this node should give up leadership. It should do so if it is blocked on an entry that it cannot
+    /// apply, while another voter is applying entries normally.
     pub(crate) fn should_step_down(&self) -> bool {
         if self.raft_node.progress.apply_wait.blocked_index().is_none() {
             return false;

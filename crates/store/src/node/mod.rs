@@ -80,9 +80,9 @@ pub(crate) struct Inner {
     pub config: Config,
     pub environment: Environment,
     pub peer: Peer,
-    /// The member that previously owned the data directory, or `None` if this node was already a member at startup.
+    /// The member that previously owned the data directory. See [`Node::former_member`].
     pub former_member: Option<Peer>,
-    /// IDs of the clusters that this cluster was recovered from.
+    /// IDs of the earlier clusters from whose data this cluster was rebuilt after quorum loss.
     pub former_cluster_ids: Vec<u64>,
     pub raft_node: Arc<RaftNode>,
     pub executor: Executor,
@@ -115,7 +115,8 @@ pub(crate) struct Inner {
 
 /// Writes and other commands that go through the log.
 impl Node {
-    /// Proposes a write and waits until it is applied on this node. On success, the write is durable on a quorum (D1).
+    /// Proposes a write and waits until it is applied on this node. On success, the write is durable on a quorum
+    /// (invariant D1).
     ///
     /// # Errors
     ///
@@ -127,7 +128,8 @@ impl Node {
     /// Encodes `write` as a log entry, together with this node's limits for execution steps and idempotency key
     /// retention. The limits are part of the entry so that every replica enforces the same values.
     ///
-    /// The requested step budget is capped according to [`Config::write_timeout_max`].
+    /// The number of SQLite execution steps that the write may use is capped at the equivalent of
+    /// [`Config::write_timeout_max`].
     pub fn prepare_write(&self, mut write: WriteRequest) -> PreparedWrite {
         write.steps_max = write
             .steps_max
@@ -157,7 +159,8 @@ impl Node {
         }
     }
 
-    /// Sets the retention limits (age and bytes) on a client's idempotency key.
+    /// If `key` was supplied by a client, sets its retention limits (maximum age and size) from this node's
+    /// configuration.
     pub(crate) fn set_key_limits(&self, key: Option<&mut IdempotencyKey>) {
         if let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin.as_mut()) {
             let config = &self.inner.config;
@@ -167,7 +170,7 @@ impl Node {
     }
 
     /// Proposes an entry that makes every node verify its database, without blocking writes (leader only). The reply
-    /// contains the index at which the nodes verify.
+    /// contains the log index at which each node's database is verified.
     ///
     /// Returns once verification has started on this node. The result appears in [`NodeStatus`], and a later
     /// consistency check compares it with the other nodes' results.
@@ -295,7 +298,7 @@ impl Node {
 
 /// A write in its log encoding, so that it can be retried without being encoded again.
 ///
-/// A retried write needs an idempotency key, or it may take effect twice (D9).
+/// A retried write needs an idempotency key, or it may take effect twice (invariant D9).
 #[derive(Clone, Debug)]
 pub struct PreparedWrite(Proposal);
 
@@ -398,11 +401,11 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until this node has applied `index`.
+    /// Waits until this node has applied the entry at `index`.
     ///
     /// # Errors
     ///
-    /// [`Error::ReadTimeout`], [`Error::Stopped`].
+    /// Returns [`Error::ReadTimeout`] if `timeout` expires first, and [`Error::Stopped`] if this node has stopped.
     pub fn wait_applied(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move { self.inner.raft_node.wait_applied(index, timeout).await })
     }
@@ -446,7 +449,7 @@ impl Node {
         self.inner.raft_node.with_metrics(cluster)
     }
 
-    /// Returns the IDs of the clusters that this cluster was recovered from.
+    /// Returns the IDs of the earlier clusters from whose data this cluster was rebuilt after quorum loss.
     pub fn former_cluster_ids(&self) -> &[u64] {
         &self.inner.former_cluster_ids
     }
@@ -461,7 +464,8 @@ pub struct ReadRequest {
     pub freshness: Option<Duration>,
     /// Whether `freshness` also limits the age of the applied data.
     pub freshness_strict: bool,
-    /// An index that must be applied before the read starts (for session reads), or 0 for no requirement.
+    /// A log index that must be applied before the read starts, e.g. so that a session sees its own writes. 0 means
+    /// that there is no such requirement.
     pub min_index: u64,
     /// Timeout that applies separately to each step that waits, e.g. confirming the leader and then catching up.
     pub timeout: Duration,
@@ -506,8 +510,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Membership`] for the last voter, or with [`RemovalPolicy::PreserveQuorum`] if too few of the
-    /// remaining voters are reachable.
+    /// Returns [`Error::Membership`] if the node is the last voter, or if `policy` is [`RemovalPolicy::PreserveQuorum`]
+    /// and too few of the remaining voters are reachable.
     pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move { self.inner.raft_node.remove_member(name, policy).await })
     }
@@ -533,8 +537,8 @@ impl Node {
         self.inner.raft_node.with_metrics(members)
     }
 
-    /// Checks whether a node may join the cluster. `joiner` contains the settings derived from the joining node's
-    /// flags.
+    /// Checks whether a node's SQLite extensions allow it to join the cluster. `joiner` contains the settings derived
+    /// from the joining node's flags.
     ///
     /// # Errors
     ///
@@ -581,8 +585,9 @@ impl Node {
 
     /// Returns whether this node has ever been part of a cluster.
     ///
-    /// This checks the log, whose first entry is always a membership. Raft's metrics are not used because they lag
-    /// slightly behind, which could lead a caller to bootstrap a second cluster.
+    /// A node has been part of a cluster if its log has ever contained an entry, because the first entry is always a
+    /// membership. Raft's metrics are not used because they lag slightly behind, which could lead a caller to bootstrap
+    /// a second cluster.
     pub fn is_initialized(&self) -> bool {
         let log = self.inner.log.status();
         log.last.or(log.purged).is_some()

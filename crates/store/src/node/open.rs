@@ -285,8 +285,8 @@ fn apply_twice(log: &Log, applier: &mut Applier) -> Result<(), Error> {
     Ok(())
 }
 
-/// Calls [`claim_identity`], unless a cluster recovery is pending. In that case, [`recover_cluster`] claims the
-/// identity later, after replacing the membership.
+/// Calls [`claim_identity`], unless a cluster recovery is pending. In that case, [`recover_cluster`] calls that
+/// function later, after replacing the membership.
 async fn claim_unless_recovering(
     identity: NodeIdentity,
     log: &Log,
@@ -337,7 +337,7 @@ fn start_executor(
         .metrics
         .started_with_existing_database
         .store(has_data.into(), Ordering::Relaxed);
-    // The simulator never blocks, so it needs no watchdog.
+    // The simulator never blocks, so it needs no watchdog to monitor the apply thread.
     let watchdog = match environment.runner {
         Runner::Threads => Watchdog::start().map_err(spawn_error("the watchdog"))?,
         Runner::Inline => None,
@@ -345,7 +345,8 @@ fn start_executor(
     Executor::start(applier, environment.runner, watchdog.map(Arc::new)).map_err(spawn_error("the apply thread"))
 }
 
-/// Replaces the membership if a cluster recovery is configured, and claims this node's identity in the new cluster.
+/// If a cluster recovery is configured, replaces the membership and returns this node's identity in the new cluster.
+/// Otherwise, returns `identity` unchanged.
 async fn recover_cluster(
     identity: NodeIdentity,
     log: &Log,
@@ -358,7 +359,7 @@ async fn recover_cluster(
     }
     let (before, quarantine) = (identity.id(), progress.health.quarantine.reason());
     let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
-    // Recovery assigns a new identity to every node.
+    // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
     progress
         .metrics

@@ -1,4 +1,5 @@
-//! Decides whether to skip or retry an entry that is blocking apply. [`crate::apply::skip`] performs the skip.
+//! Decides whether to skip or retry a log entry that prevents later entries from being applied. [`crate::apply::skip`]
+//! performs the skip.
 //!
 //! Invariant: only an operator can skip an entry that may have been acknowledged to a client.
 
@@ -18,8 +19,8 @@ use crate::node::{Inner, Node};
 use crate::raft::control;
 use crate::raft::proposal::Proposal;
 
-/// Timeout for skipping an overdue entry. Also the interval between warnings while attempts to skip the entry keep
-/// failing.
+/// Timeout for skipping an overdue entry, i.e. an entry that has exceeded the time or memory limit. This is also the
+/// interval between warnings while attempts to skip the entry keep failing.
 const SKIP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delay between attempts to skip an overdue entry.
@@ -135,9 +136,9 @@ impl Node {
 
 /// Skips the entry at `index`, which has exceeded the time limit or the available memory.
 ///
-/// The step budget does not bound execution time, because one step can process a 64 MiB value or call a virtual table.
-/// The leader therefore decides by elapsed time and replicates its decision through the log (D13). An entry that may
-/// have taken effect is left running.
+/// The limit on SQLite execution steps does not bound execution time, because one step can process a 64 MiB value or
+/// call a virtual table. The leader therefore decides by elapsed time and replicates its decision through the log
+/// (invariant D13). An entry that may have taken effect on any voter is left running.
 pub(crate) async fn skip_overdue_entry(inner: Arc<Inner>, index: u64) {
     let (node, started) = (Node { inner }, Instant::now());
     while node.inner.skips.overdue_entry() == Some(index) && node.is_active_leader() {

@@ -39,7 +39,7 @@ pub struct NodeStatus {
     pub purged: u64,
     /// All members, including learners, sorted by name.
     pub members: Vec<ClusterMember>,
-    /// Index of the membership entry.
+    /// Log index of the latest membership entry.
     pub membership_index: u64,
     /// Whether a joint consensus is in progress, which requires a quorum of both the old and the new voters.
     pub is_joint: bool,
@@ -53,7 +53,7 @@ pub struct NodeStatus {
     pub log_flushes: u64,
     /// The index of the entry that is being applied, and how long it has been running.
     pub applying: Option<(u64, Duration)>,
-    /// Why apply is suspended, e.g. because this node is out of disk space.
+    /// Why this node has paused applying entries (e.g. it is out of disk space), or `None` if it has not.
     pub apply_wait_reason: Option<String>,
     /// The index of the entry that is blocked because applying it crashed the process.
     pub blocked_entry: Option<u64>,
@@ -67,8 +67,8 @@ pub struct NodeStatus {
     pub restores: u64,
     /// The results of consistency checks against the other replicas.
     pub health: DatabaseHealth,
-    /// The names of the nodes whose clocks are skewed by more than a second, each with how far its clock is ahead, in
-    /// microseconds.
+    /// The names of the nodes whose clocks are skewed by more than a second. Each name is paired with how far that
+    /// node's clock is ahead, in microseconds. A negative value means that the clock is behind.
     pub clock_skews_us: Vec<(String, i64)>,
     /// The range of idempotency keys that are still stored.
     pub known_keys: KnownKeys,

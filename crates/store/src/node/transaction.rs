@@ -39,7 +39,7 @@ use crate::node::write_lock::WriteLockGuard;
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
 
-/// In-memory overhead of a statement, in addition to its encoded size.
+/// Estimated memory that each statement uses in addition to its encoded size.
 const STATEMENT_OVERHEAD_BYTES: usize = 200;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
@@ -67,7 +67,8 @@ pub enum TransactionMode {
 /// The outcome of a COMMIT.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommitOutcome {
-    /// The transaction committed at this log index. If it wrote nothing, this is the index of its snapshot.
+    /// The transaction committed at this log index. If it wrote nothing, this is the index of the database state that
+    /// it read.
     Committed(u64),
     /// Another client changed data that the transaction read or wrote. The transaction had no effect and can be retried
     /// from BEGIN.
@@ -83,7 +84,8 @@ pub enum CommitOutcome {
 /// An open transaction. Dropping it rolls it back.
 pub struct InteractiveTransaction {
     node: Node,
-    /// A deferred transaction changes to [`TransactionMode::Write`] when it requests the write lock.
+    /// The concurrency mode. A deferred transaction changes to [`TransactionMode::Write`] when it requests the write
+    /// lock.
     mode: TransactionMode,
     counters: SessionCounters,
     /// Whether foreign keys are enforced. `None` uses the cluster setting.
@@ -119,15 +121,15 @@ struct TransactionState {
 struct CancelOnDrop(Option<ForkHandle>);
 
 impl Node {
-    /// Begins a transaction on this node. It sees every write acknowledged before its first statement.
+    /// Begins a transaction on this node. The transaction sees every write acknowledged before its first statement.
     ///
-    /// `counters` carries over the session counters from the client's previous transaction
-    /// ([`InteractiveTransaction::counters`]).
+    /// `counters` contains the values of `last_insert_rowid()`, `changes()` and `total_changes()` after the client's
+    /// previous transaction ([`InteractiveTransaction::counters`]).
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotLeader`] if the mode requires the leader, and [`Error::TransactionBusy`] if waiting for the
-    /// write lock times out.
+    /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not the leader, and
+    /// [`Error::TransactionBusy`] if waiting for the write lock times out.
     pub fn begin_transaction(
         &self,
         mode: TransactionMode,
@@ -236,7 +238,8 @@ impl InteractiveTransaction {
     /// # Errors
     ///
     /// [`Error::TransactionAborted`], [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the
-    /// transaction. The first request can also fail like a linearizable read, and can then be retried.
+    /// transaction. The first call can also return any error of a linearizable read. Such an error does not end the
+    /// transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -282,8 +285,8 @@ impl InteractiveTransaction {
         let mut cancel = CancelOnDrop(Some(state.fork.handle()));
         let environment = self.node.inner.environment.clone();
         let steps_max = steps_for_timeout(deadline.saturating_duration_since(Instant::now()));
-        // Never run the statements inline, even if the same SQL was fast before. An inline statement could not be
-        // canceled when the client disconnects.
+        // Never run the statements directly on the async task, even if the same SQL was fast before. A statement that
+        // ran there could not be canceled when the client disconnects.
         let executed = run_low_priority(environment.runner, move || {
             let results = state.run_all(statements, kind, steps_max, &environment)?;
             Ok((state, results))
@@ -310,7 +313,8 @@ impl InteractiveTransaction {
         Ok(results)
     }
 
-    /// Acquires the write lock, at most once per transaction. Does nothing if this node is no longer the leader.
+    /// Acquires the write lock, at most once per transaction. Returns successfully without the lock if the lock is
+    /// disabled or this node is no longer the leader.
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
@@ -417,9 +421,9 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. If nothing was appended, e.g. with [`Error::NotLeader`], either retry or pass
-    /// [`Self::take_entry`] to [`Node::commit_transaction`] on the leader. Use [`Node::abort_transaction`] to resolve
-    /// an unknown outcome.
+    /// See [`Node::write`]. If nothing was appended to the log, e.g. after [`Error::NotLeader`], either retry or pass
+    /// the result of [`Self::take_entry`] to [`Node::commit_transaction`] on the leader. Use
+    /// [`Node::abort_transaction`] to resolve an unknown outcome.
     pub fn commit(&mut self, key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
             let mut entry = match mem::replace(&mut self.phase, Phase::Ended(OUTCOME_UNKNOWN_REASON.to_owned())) {

@@ -1,17 +1,20 @@
 //! The write lock, which lets one interactive transaction write at a time and delays ordinary writes until it ends.
+//! Ordinary writes, i.e. writes outside an interactive transaction, wait at a *gate* that closes when the lock is
+//! granted.
 //!
 //! ```text
 //!  BEGIN IMMEDIATE ──► queue ──► lock ──► drain in-flight writes ──► fork, statements, COMMIT ──► unlock
 //!  ordinary writes ──────────────► gate ───────────────────────────────────────────────────────► log
-//!                                   └ closed while the lock is held, for at most one second
+//!                                   └ closed while the lock is held; a write waits at most one second
 //! ```
 //!
-//! The lock exists only on the leader and is advisory. It makes conflicts rare, but whether a transaction commits
-//! depends only on the results that apply compares. For example, if a transaction idles until the gate opens, an
-//! ordinary write may change a row that it has read. Its COMMIT then fails with a conflict, which is the worst that
-//! losing the lock can cause.
+//! The lock exists only on the leader and is advisory. It makes conflicts rare, but a transaction commits only if its
+//! statements return the same results when they are replayed from the log. For example, if a transaction idles until
+//! the gate opens, an ordinary write may change a row that the transaction has read. Its COMMIT then fails with a
+//! conflict, which is the worst that losing the lock can cause.
 //!
 //! Invariants:
+//!
 //! * No write waits at the gate for longer than [`TransactionLimits::write_wait_max`], and waiting writes proceed
 //!   before the lock is granted again.
 //! * If another transaction is waiting, the lock is eventually revoked, whatever its holder does.
@@ -113,8 +116,8 @@ impl WriteLock {
         WritePermit(self.clone())
     }
 
-    /// Acquires the lock in FIFO order, then waits for in-flight writes to be applied. Returns `None` if the lock is
-    /// not granted before `deadline`.
+    /// Acquires the lock in FIFO order, then waits a limited time for in-flight writes to be applied. Returns `None` if
+    /// the lock is not granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {
         // Keep one future across iterations, so that this transaction keeps its position in the queue. Locks expire
         // lazily: a waiter wakes up at the expiry time and revokes the lock.

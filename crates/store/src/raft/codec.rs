@@ -187,8 +187,9 @@ struct WriteTimestamp {
     clock_us: i64,
 }
 
-/// Returns when an entry was proposed, in microseconds since the Unix epoch, or `None` for an entry that changes no
-/// data. If the entry is a write, its statements are neither decoded nor copied.
+/// Returns when an entry was proposed, in microseconds since the Unix epoch. Returns `None` unless the entry is a
+/// write, a transaction commit or the final entry of a load that was not canceled. If the entry is a write, its
+/// statements are neither decoded nor copied.
 pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     let Some((&KIND_COMMAND, command)) = body.split_first() else {
         return Ok(None);

@@ -173,8 +173,9 @@ async fn send_and_await_response(duplex: &mut Duplex, request: ControlRequest) -
 /// Serves one incoming stream until it is closed.
 ///
 /// Invariants:
-/// * A stream that is addressed to a different identity is closed before any of its requests are read.
-/// * A malformed frame closes the stream and has no other effect (D7).
+///
+/// * A stream that is addressed to a different node identity is closed before any of its requests are read.
+/// * A malformed frame closes the stream and has no other effect (invariant D7).
 pub(crate) async fn serve(raft_node: Arc<RaftNode>, channel: Channel, duplex: Duplex) {
     if let Err(error) = serve_channel(raft_node, channel, duplex).await {
         debug!(%error, ?channel, "peer stream ended");

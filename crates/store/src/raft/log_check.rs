@@ -34,7 +34,7 @@ pub(crate) struct LogConsistencyCheck<L = Log> {
 }
 
 impl<L: LogView> LogConsistencyCheck<L> {
-    /// Records the extent of `log`. Must be called before openraft modifies the log.
+    /// Creates the check and records where `log` currently ends. Must be called before openraft modifies the log.
     pub(crate) fn new(log: L) -> io::Result<Self> {
         let state = log.status();
         let last = state.last.map_or(0, |at| at.index);
@@ -56,7 +56,7 @@ impl<L: LogView> LogConsistencyCheck<L> {
     }
 
     /// Compares a leader's `request` with the local log. `acknowledged` is the index that this node has acknowledged to
-    /// that leader, and `applied` is its applied index.
+    /// that leader, and `applied` is this node's applied index.
     ///
     /// # Errors
     ///
@@ -65,7 +65,8 @@ impl<L: LogView> LogConsistencyCheck<L> {
         let term = request.vote.leader_id.term;
         self.startup_extent.check(term, acknowledged)?;
         // Read the log's status before its entries. An uncommitted entry can be replaced, and its replacement
-        // committed, while this check runs. With a status that was read afterward, the old entry would look committed.
+        // committed, while this check runs. If the status were read afterward, the old entry would appear to be
+        // committed.
         let state = self.log.status();
         let sent = request
             .prev_log_id
@@ -173,7 +174,7 @@ pub(crate) struct StartupLogExtent {
 }
 
 impl StartupLogExtent {
-    /// Creates the extent of a log that has a vote in `term` and ends at index `last`.
+    /// Describes a log whose stored vote is from `term` and whose last entry has the index `last`.
     pub(crate) fn new(term: u64, last: u64) -> Self {
         Self {
             term,
@@ -182,8 +183,9 @@ impl StartupLogExtent {
         }
     }
 
-    /// Checks the first request from a leader of `term`, to which this node has acknowledged all entries through
-    /// `acknowledged`.
+    /// Checks that the log was not missing acknowledged entries at startup. `term` is the term of the leader that sent
+    /// the request, and `acknowledged` is the highest index that this node has acknowledged to that leader. Once a
+    /// check has passed, later calls always succeed.
     ///
     /// # Errors
     ///

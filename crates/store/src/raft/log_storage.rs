@@ -2,9 +2,10 @@
 //! caches recent entries in decoded form ([`EntryCache`]).
 //!
 //! Invariants:
-//! * A callback runs, or a future completes, only after the fsync that covers its data (D1).
-//! * `purge` first makes SQLite durable through the purged index (D6). This has to happen inside `purge`, because
-//!   openraft also purges automatically at startup.
+//!
+//! * An append or a vote is reported as complete only after the fsync that covers its data (invariant D1).
+//! * `purge` first makes SQLite durable through the purged index (invariant D6). This has to happen inside `purge`,
+//!   because openraft also purges automatically at startup.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -55,9 +56,9 @@ pub(crate) struct LogStorage {
     entry_cache: Arc<EntryCache>,
     database: Arc<dyn DatabaseSync>,
     skips: Arc<Skips>,
-    /// Set if apply could not replay all committed entries at startup. See [`Self::withhold_commit_index`].
+    /// Set if some committed entries could not be applied at startup. See [`Self::withhold_commit_index`].
     is_commit_withheld: Arc<AtomicBool>,
-    /// The index through which the log has been scanned for skip entries.
+    /// The index through which the log has been scanned for commands that skip an earlier entry.
     skips_scanned_through: Arc<AtomicU64>,
     metrics: Arc<StoreMetrics>,
     /// Fault injection: a vote that is not persisted until the next append.
@@ -88,9 +89,9 @@ impl LogStorage {
         }
     }
 
-    /// Scans the newly committed entries up to `through` for skip commands, and tells apply which entries those
-    /// commands target. The scan runs ahead of apply, because apply may be stuck on the very entry that has to be
-    /// skipped.
+    /// Scans the newly committed entries up to `through` for skip commands, and reports the entries that those commands
+    /// target to the apply thread. The scan cannot wait until the skip commands are applied, because the apply thread
+    /// may be stuck on the entry that has to be skipped.
     pub(crate) fn announce_skip_targets(&self, through: u64) -> io::Result<()> {
         let after = self.skips_scanned_through.fetch_max(through, Ordering::AcqRel);
         if after >= through {
@@ -333,7 +334,7 @@ impl LogStorage {
     }
 }
 
-/// Makes the database durable before the log is purged (D6).
+/// Makes the database durable before the log is purged (invariant D6).
 pub(crate) trait DatabaseSync: Send + Sync + 'static {
     /// Waits until the database is durable through `at`. If this fails, the log is not purged.
     fn make_durable(&self, at: Position) -> BoxFuture<'_, io::Result<()>>;
@@ -346,7 +347,7 @@ impl DatabaseSync for Executor {
 }
 
 /// Durably purges the log up to and including `through`. The database must already be durable through that position
-/// (D6).
+/// (invariant D6).
 pub(crate) async fn purge(log: &Log, through: Position) -> io::Result<()> {
     let (done, flushed) = make_flush_callback();
     log.purge(through, done);
@@ -427,7 +428,8 @@ type FlushReceiver = oneshot::Receiver<Result<(), log::Error>>;
 fn make_flush_callback() -> (log::CompletionCallback, FlushReceiver) {
     let (tx, rx) = oneshot::channel();
     let done = Box::new(move |result| {
-        // The receiver is dropped if the waiting task was canceled. The fsync has still happened.
+        // Sending fails if the waiting task was canceled. That does not affect the log operation, so the error is
+        // ignored.
         let _ = tx.send(result);
     });
     (done, rx)
@@ -442,11 +444,12 @@ async fn wait_for_flush(flushed: FlushReceiver) -> io::Result<()> {
     }
 }
 
-/// Caches the most recent log entries in decoded form, for apply and replication.
+/// Caches the most recent log entries in decoded form, so that they can be applied and replicated without being read
+/// from disk.
 ///
-/// openraft reads entries back from storage to apply and replicate them, even on the leader. With the cache, each entry
-/// is decoded at most once. The cache is limited by size and by count, so a slow follower's older entries are read from
-/// the log.
+/// openraft reads entries back from storage to apply and replicate them, even on the leader. An entry does not have to
+/// be decoded again while it is cached. The cache is limited by size and by count, so a slow follower's older entries
+/// are read from the log.
 ///
 /// Invariant: the cached entries are contiguous and, unless the cache is empty, end with the last entry in the log.
 #[derive(Default)]
@@ -483,7 +486,7 @@ impl EntryCache {
         }
     }
 
-    /// Removes the entries after `index`, or all entries for `None`.
+    /// Removes the entries after `index`, or all entries if `index` is `None`.
     pub(crate) fn truncate_after(&self, index: Option<u64>) {
         let mut state = self.state.lock();
         while state
@@ -554,7 +557,7 @@ impl EntryCache {
     }
 }
 
-/// Returns the target index if `entry` is a skip command.
+/// If `entry` is a skip command, returns the index of the entry to skip.
 fn skip_target(entry: &RaftEntry) -> Option<u64> {
     let EntryPayload::Normal(proposal) = &entry.payload else {
         return None;

@@ -30,7 +30,8 @@ use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of entries that a learner may lag behind when it is promoted. One append request can carry this many.
+/// Maximum number of entries by which a learner may lag behind the leader when it is promoted. A single append request
+/// can carry this many entries.
 const PROMOTION_LAG_MAX: u64 = 512;
 
 /// Timeout for a membership change. After a timeout, the outcome of the change is unknown.
@@ -526,7 +527,7 @@ pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(
         .collect()
 }
 
-/// Converts a member's record into a peer.
+/// Builds a [`Peer`] from a member's ID and membership record.
 pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
     Peer {
         id: NodeId(id),
@@ -670,8 +671,9 @@ pub(crate) fn find_promotable_learner(metrics: &RaftMetrics) -> Option<u64> {
 /// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related flags)
 /// and is safe to remove. `leader_for` is how long this node has been the leader.
 ///
-/// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable. A
-/// leader that is partitioned or was only just elected therefore removes no members.
+/// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable, so a
+/// leader without a quorum removes no voters. Only the time since the election counts as downtime, so a leader that was
+/// only just elected removes no members.
 pub(crate) fn find_member_to_reap(
     metrics: &RaftMetrics,
     timeouts: ReapTimeouts,

@@ -189,10 +189,10 @@ pub(crate) struct StateHashesResponse {
     /// Why the node is in quarantine, or empty if it is not. A quarantined node's hashes are meaningless.
     #[prost(string, tag = "2")]
     pub quarantine: String,
-    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages.
+    /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
-    /// Number of times that the node's process has been in quarantine.
+    /// Number of times that the node has entered quarantine since its process started.
     #[prost(uint64, tag = "4")]
     pub quarantines: u64,
     /// The reason for the most recent quarantine, or empty if there was none.
@@ -211,7 +211,7 @@ pub(crate) struct StateHashesResponse {
     /// The SQLite extensions that are available on the node.
     #[prost(message, optional, tag = "9")]
     pub extensions: Option<ExtensionSet>,
-    /// Index of the entry that is blocked on the node, or 0.
+    /// Index of the entry that the node is blocked on because it cannot apply the entry, or 0 if there is none.
     #[prost(uint64, tag = "10")]
     pub blocked_index: u64,
     /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
@@ -231,7 +231,7 @@ pub(crate) struct StateHashesResponse {
 pub(crate) struct StateHashMessage {
     #[prost(enumeration = "StateHashKind", tag = "1")]
     pub kind: i32,
-    /// The log index.
+    /// The log index at which the hash was computed.
     #[prost(uint64, tag = "2")]
     pub index: u64,
     #[prost(fixed64, tag = "3")]
@@ -327,7 +327,7 @@ pub(crate) struct SnapshotHeader {
     /// The membership at that entry, encoded by [`crate::raft::codec::encode_stored_membership`].
     #[prost(bytes = "bytes", tag = "3")]
     pub membership: Bytes,
-    /// Size of the database file.
+    /// Size of the database file, in bytes.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
 }

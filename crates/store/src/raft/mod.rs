@@ -70,7 +70,7 @@ const MISSED_ELECTION_TIMEOUTS_MAX: u32 = 3;
 /// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
 const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// How far a peer's term may be ahead of this node's term. Real elections never advance the term this far.
+/// Maximum amount by which a peer's term may exceed this node's term. Real elections never advance the term this far.
 const TERMS_AHEAD_MAX: u64 = 1 << 32;
 
 /// The openraft instance of one node, and the state that Quorlite keeps alongside it.
@@ -259,7 +259,7 @@ impl RaftNode {
     pub(crate) async fn initialize(&self, voters: Vec<Peer>, cluster: u64) -> Result<(), Error> {
         let members = membership::initial_members(voters, cluster);
         self.raft.initialize(members).await.map_err(convert_initialize_error)?;
-        // The metrics are updated asynchronously, and show an empty membership until then.
+        // openraft updates its metrics asynchronously. Wait until they show the new membership instead of an empty one.
         let is_known = |metrics: &RaftMetrics| metrics.membership_config.membership().nodes().next().map(|_| ());
         let stopped = || Error::Stopped("consensus has stopped".to_owned());
         self.wait_for_metrics(is_known).await.ok_or_else(stopped)
@@ -313,7 +313,8 @@ impl RaftNode {
     /// Stops Raft on this node. The shutdown runs in its own task so that it cannot be canceled, because openraft would
     /// panic on the next call after a canceled shutdown.
     pub(crate) async fn shutdown(&self) {
-        // openraft waits for the current batch to be applied, so a paused apply must stop retrying.
+        // openraft waits for the current batch to be applied. If that batch is paused and being retried, e.g. because
+        // the disk is full, the retries must stop first.
         self.progress.apply_wait.set_retry_mode(ApplyRetryMode::Closing);
         let raft = self.raft.clone();
         let stopping = tokio::spawn(async move { raft.shutdown().await });
@@ -367,7 +368,8 @@ impl RaftNode {
     }
 
     /// Stops this node if another process responds at this node's address with this node's identity. One of the two
-    /// processes is then running on a copy of the data directory, and this process must not vote.
+    /// processes is then running on a copy of the data directory. This process must not vote, or the same member could
+    /// vote twice in one term.
     pub(crate) async fn stop_if_duplicate(self: Arc<Self>) {
         fault!(KeepIdentity, return);
         let me = self.with_metrics(|metrics| {
@@ -401,7 +403,7 @@ impl RaftNode {
         }
     }
 
-    /// Returns the last contact with a leader.
+    /// Returns the time of the last contact with a leader, and the commit indexes that leaders have reported.
     pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
         *self.leader_contact.lock()
     }
@@ -593,9 +595,11 @@ pub(crate) fn make_openraft_config(heartbeat: Duration, election_timeout: Durati
         heartbeat_interval: millis(heartbeat),
         election_timeout_min: millis(election_timeout / 2).max(millis(heartbeat) + 1),
         election_timeout_max: millis(election_timeout).max(millis(heartbeat) + 2),
-        // Off by default. Without pre-vote, a partitioned node disrupts the cluster when it reconnects.
+        // openraft disables pre-vote by default. Without pre-vote, a partitioned node disrupts the cluster when it
+        // reconnects.
         enable_pre_vote: Some(true),
-        // On by default, which lets a restarted leader resume leadership based only on its stored vote.
+        // openraft enables this option by default, which would let a restarted leader resume leadership based only on
+        // its stored vote.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
         // Disables openraft's automatic purges, because `node::maintenance` requests all purges. The automatic policy
@@ -620,7 +624,8 @@ pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
                 leader: forwarded_leader(&forward),
             },
         },
-        // The entry was appended here and then replaced by another leader, so the outcome is unknown.
+        // The entry was appended on this node and then replaced by another leader. Other nodes may still have the entry
+        // and commit it, so the outcome is unknown.
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Error::LeadershipLost,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
             Error::Membership(membership::describe_rejection(&error))

@@ -295,12 +295,12 @@ const COMMIT_UPDATE_DELAY: Duration = Duration::from_millis(2);
 ///
 /// ```text
 ///  requests ──► send_requests ──► window ──► frames ──► follower
-///                                   ▲                      │
-///  openraft ◄───────────────────────┴─ responses, in order ┘
+///                                    ▲                      │
+///  openraft ◄────────────────────────┴─ responses, in order ┘
 /// ```
 ///
-/// The window limits the size of the requests in flight (D12). A slow follower therefore stalls only its own stream,
-/// and does not increase the leader's memory use.
+/// The window limits the total size of the requests in flight (invariant D12). A slow follower therefore stalls only
+/// its own stream, and cannot make the leader's memory use grow without bound.
 pub(crate) struct AppendPipeline {
     follower: FollowerProgress,
     rx: mpsc::Receiver<Bytes>,
@@ -379,7 +379,8 @@ impl AppendPipeline {
     }
 }
 
-/// The follower at the other end of a pipeline, and the state in which its progress is recorded.
+/// Identifies the follower at the other end of a pipeline, and refers to the shared state in which the follower's
+/// acknowledgments are recorded.
 pub(crate) struct FollowerProgress {
     pub id: u64,
     /// The term in which this node is the follower's leader.
@@ -415,10 +416,10 @@ struct SendWindow {
 }
 
 impl SendWindow {
-    /// Waits until a frame of size `bytes` fits in the window, and counts it as in flight.
+    /// Waits until a frame that is `bytes` bytes long fits in the window, and counts the frame as in flight.
     async fn acquire(&self, bytes: usize) {
         let cost = bytes.min(WINDOW_BYTES);
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
             self.in_flight.lock().push_back(cost);

@@ -1,4 +1,5 @@
-//! State that the state machine shares with the rest of the node, and the mechanism that pauses apply.
+//! State that the state machine shares with the rest of the node, and the mechanism that pauses the application of log
+//! entries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +21,7 @@ use crate::metrics::StoreMetrics;
 /// log.
 const TRANSFER_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Initial backoff before retrying a batch. It doubles with each retry.
+/// Initial backoff before retrying a batch of entries that could not be applied. The backoff doubles with each retry.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
@@ -38,7 +39,8 @@ pub(crate) struct NodeProgress {
     pub snapshots_installed: AtomicU64,
     /// The `(term, index)` of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<(u64, u64)>,
-    /// The index of the most recently requested log purge.
+    /// The highest index through which `node::maintenance` has requested a log purge after a periodic or manual
+    /// snapshot.
     pub purge_through: AtomicU64,
     /// See [`NodeProgress::retain_from`].
     retain_from: AtomicU64,
@@ -57,7 +59,7 @@ pub(crate) struct NodeProgress {
     pub health: Arc<ReplicaHealth>,
     /// State that the apply thread publishes to the rest of the node, e.g. which cluster settings are in effect.
     pub apply_status: PublishedState,
-    /// Whether apply is paused, and why.
+    /// Whether this node has paused applying entries, and why.
     pub apply_wait: ApplyWait,
 }
 
@@ -151,10 +153,10 @@ impl Drop for TransferGuard {
     }
 }
 
-/// Pauses apply, records why, and provides the signals that resume it.
+/// Pauses the application of log entries ("apply"), records why, and provides the signals that resume it.
 ///
-/// Apply pauses when the node is out of disk space or memory, or when it must not apply the next entry. Raft keeps
-/// running, so the node still votes and appends to its log.
+/// Apply pauses when the node is out of disk space or memory, or when it must not apply the next entry, e.g. because
+/// that entry has crashed the process. Raft keeps running, so the node still votes and appends to its log.
 pub(crate) struct ApplyWait {
     paused: Mutex<Option<PausedEntry>>,
     /// Ends the current backoff early.
@@ -162,7 +164,7 @@ pub(crate) struct ApplyWait {
     retry_mode: watch::Sender<ApplyRetryMode>,
 }
 
-/// The entry at which apply is paused.
+/// The entry that could not be applied and is waiting to be retried.
 struct PausedEntry {
     reason: String,
     /// The entry's index if the entry is blocked, which means that it crashed the process or needs more memory than
@@ -170,14 +172,14 @@ struct PausedEntry {
     blocked_index: Option<u64>,
 }
 
-/// Whether apply may pause and retry a failed batch.
+/// Whether the state machine may wait and retry a batch that it could not apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyRetryMode {
-    /// Apply must not pause, because Raft has not started yet.
+    /// The state machine must not wait, because Raft has not started yet.
     Starting,
-    /// Apply may pause and retry.
+    /// The state machine may wait and retry.
     Running,
-    /// Apply must not pause, because the node is shutting down.
+    /// The state machine must not wait, because the node is shutting down.
     Closing,
 }
 
@@ -207,7 +209,7 @@ impl RetryBackoff {
 }
 
 impl ApplyWait {
-    /// Returns why apply is paused, or `None` if it is running.
+    /// Returns why this node has paused applying entries, or `None` if it has not.
     pub(crate) fn reason(&self) -> Option<String> {
         self.paused.lock().as_ref().map(|paused| paused.reason.clone())
     }
@@ -231,8 +233,8 @@ impl ApplyWait {
         *self.retry_mode.borrow()
     }
 
-    /// Returns whether the node started shutting down while apply was paused. The remaining entries are then applied
-    /// after the next startup.
+    /// Returns whether the node is shutting down and has paused applying entries. The remaining entries are then
+    /// applied after the next startup.
     pub(super) fn is_paused_during_shutdown(&self) -> bool {
         self.retry_mode() == ApplyRetryMode::Closing && self.paused.lock().is_some()
     }
@@ -252,8 +254,9 @@ impl ApplyWait {
         }
     }
 
-    /// Waits before retrying the entry at `index`, which failed with `error`. Returns false if apply must not retry. An
-    /// operator can end the wait by skipping or retrying the entry.
+    /// Waits before retrying the entry at `index`, which failed with `error`. Returns false if the entry must not be
+    /// retried because the node is starting or shutting down. An operator can end the wait by skipping or retrying the
+    /// entry.
     pub(super) async fn wait_before_retry(
         &self,
         backoff: &mut RetryBackoff,
@@ -262,8 +265,8 @@ impl ApplyWait {
         skips: &Skips,
     ) -> bool {
         self.record_pause(error, index);
-        // An attempt that ran for a long time has written a lot of data. Wait at least as long as the attempt took, up
-        // to `BACKOFF_MAX`, to leave disk bandwidth for other work.
+        // An attempt that ran for a long time has probably written a lot of data. Wait at least as long as the attempt
+        // took, up to `BACKOFF_MAX`, to leave disk bandwidth for other work.
         let delay = backoff.next.max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
         backoff.next = (backoff.next * 2).min(BACKOFF_MAX);
         let mut retry_mode = self.retry_mode.subscribe();
@@ -277,7 +280,7 @@ impl ApplyWait {
         should_retry
     }
 
-    /// Records that apply has resumed.
+    /// Records that this node is applying entries again.
     pub(super) fn record_resume(&self) {
         if self.paused.lock().take().is_some() {
             info!("apply resumed");

@@ -45,7 +45,8 @@ const PROPOSAL_OVERHEAD_BYTES: usize = 8 * 1024;
 /// stuck entry when the writes queued behind it have used up the budget.
 const RESERVED_SLOTS: usize = 64;
 
-/// A command and its encoding. It is encoded once, decoded at most once, and shared by the log, replication and apply.
+/// A command and its encoding. The code that logs, replicates and applies the command shares both forms, which avoids
+/// repeated encoding and decoding.
 #[derive(Clone)]
 pub(crate) struct Proposal {
     /// The body of the log record, including the kind byte.
@@ -90,7 +91,7 @@ impl Proposal {
         }
     }
 
-    /// Appends an unknown field to the encoding, as a newer version might (D11).
+    /// Fault injection: appends an unknown field to the encoding, as a newer version might (invariant D11).
     #[cfg(debug_assertions)]
     pub(crate) fn with_unknown_field(self) -> Self {
         let bytes = [&self.bytes[..], &mutation::UNKNOWN_FIELD].concat().into();
@@ -140,7 +141,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// Limits the total size and number of proposals that have not been applied yet (D12).
+/// Limits the total size and number of proposals that have not been applied yet (invariant D12).
 ///
 /// ```text
 ///  write ──► permit ──► Raft queue ──► log queue ──► peers ──► apply ──► reply
@@ -171,11 +172,12 @@ impl ProposalBudget {
         }
     }
 
-    /// Acquires a permit for a proposal of size `bytes`, without waiting.
+    /// Acquires a permit for a proposal that is `bytes` bytes long, without waiting.
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TooLarge`] if the proposal can never fit, or [`Error::Overloaded`] if it does not fit now.
+    /// Returns [`Error::TooLarge`] if the proposal exceeds [`COMMAND_BYTES_MAX`], or [`Error::Overloaded`] if too
+    /// little of the budget is currently free.
     pub(crate) fn try_acquire(&self, bytes: usize) -> Result<ProposalPermit, Error> {
         if bytes > COMMAND_BYTES_MAX {
             return Err(Error::TooLarge {
@@ -236,7 +238,7 @@ impl<T: Send + 'static> openraft::raft::responder::Responder<TypeConfig, T> for 
     }
 }
 
-/// Wraps the reply that apply sends through openraft to the waiting client.
+/// Wraps the reply that the state machine sends through openraft to the waiting client.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ProposalReply(pub WriteReply);
 

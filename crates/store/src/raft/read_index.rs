@@ -3,9 +3,9 @@
 //! A leader may have been deposed without knowing it. Before a linearizable read, it therefore confirms its leadership
 //! with a quorum. The read then waits until the resulting *read index* is applied. See the Raft dissertation, §6.4.
 //!
-//! One round runs at a time. If 100 reads arrive during a round, they all share the next round. They must not use the
-//! round that is already in progress, because its index might not cover a write that was acknowledged just before they
-//! arrived (D8).
+//! Each such confirmation is a *round*, and one round runs at a time. If 100 reads arrive during a round, they all
+//! share the next round. They must not use the round that is already in progress, because its index might not cover a
+//! write that was acknowledged just before they arrived (invariant D8).
 //!
 //! Rounds always use openraft's ReadIndex policy. Lease-based reads are unsafe, because a restarted leader has a stored
 //! vote but no lease.
@@ -127,7 +127,7 @@ async fn run_rounds<S: ReadIndexSource>(rounds: Arc<ConfirmationRounds<S>>) {
             ))),
         };
         for waiter in waiting {
-            // The read may have been canceled.
+            // Sending fails if the read was canceled, which is harmless.
             let _ = waiter.send(result.clone());
         }
     }

@@ -121,8 +121,8 @@ impl AsyncRuntime for BatchingRuntime {
 pub(crate) async fn run_timer(raft_node: Arc<RaftNode>) {
     let raft = raft_node.raft();
     let heartbeat_interval = Duration::from_millis(raft.config().heartbeat_interval);
-    // The leader's lease lasts for one election timeout. A follower waits at least 1.5 times this long before it starts
-    // an election.
+    // The leader's lease lasts for one election timeout. A follower waits at least 1.5 election timeouts before it
+    // starts an election.
     let lease = Duration::from_millis(raft.config().election_timeout_max);
     let mut server_metrics = raft.server_metrics();
     loop {
@@ -133,8 +133,9 @@ pub(crate) async fn run_timer(raft_node: Arc<RaftNode>) {
         let mode = choose_timer_mode(&server_metrics.borrow_watched(), remaining);
         raft.runtime_config().tick(mode == TimerMode::ElectionDue);
         if mode == TimerMode::ElectionDue {
-            // Check whether another process is using this node's identity. The check finishes before an election can
-            // start, because the election is still at least half an election timeout away.
+            // Check whether another process is using this node's identity. The check runs in the background and
+            // normally finishes before an election can start, because the election is still at least half an election
+            // timeout away.
             tokio::spawn(raft_node.clone().stop_if_duplicate());
         }
         let delay = match mode {

@@ -1,8 +1,9 @@
 //! Transfers whole databases between nodes.
 //!
 //! The leader pushes its database to a follower that needs purged log entries ([`send`]). A node that must replace its
-//! own database pulls the leader's copy ([`resync`]). In both cases the sender reads the database in a single read
-//! transaction and streams it in chunks, while writes continue:
+//! own database pulls the leader's copy ([`resync`]). In both cases the sender *pins* the database, i.e. opens a single
+//! read transaction on it, and streams it in chunks while writes continue. The receiver stores the copy as a new
+//! *generation*, a numbered directory that contains one database:
 //!
 //! ```text
 //!  sender:    pin ─► Header ─► Chunk, Chunk, … ─► LoadData, … ─► Changes, … ─► End(XXH3)
@@ -10,14 +11,15 @@
 //! ```
 //!
 //! Invariants:
-//! * The transfer includes the data of loads in progress, up to the length that the database records for each. It also
-//!   includes the captured row changes that the receiver is missing.
+//!
+//! * The transfer includes the data of `/db/load` imports in progress, up to the length that the database records for
+//!   each. It also includes the captured row changes that the receiver is missing.
 //! * The position and membership in the header are read in the same transaction as the pages.
 //! * A database is used only if it is complete, matches the sender's length and XXH3 hash, and passes SQLite's
-//!   integrity check (D7).
-//! * A slow receiver does not pin a busy database for long. The remaining pages are spilled to a temporary file, so
-//!   that the WAL can be reset (D10).
-//! * Both sides buffer only a few chunks, regardless of the database size (D12).
+//!   integrity check (invariant D7).
+//! * A slow receiver does not pin a busy database for long. If there is enough disk space, the remaining pages are
+//!   spilled to a temporary file, so that the WAL can be reset (invariant D10).
+//! * Both sides buffer only a few chunks, regardless of the database size (invariant D12).
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -91,7 +93,7 @@ pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, 
 pub(crate) struct SendOptions {
     /// Whether the disk reads run on threads or inline.
     pub runner: Runner,
-    /// Minimum time before the remaining pages may be spilled.
+    /// Minimum duration of the transfer before the remaining pages may be spilled to a temporary file.
     pub spill_delay: Duration,
     /// Whether to compress the chunks.
     pub compresses: bool,
@@ -182,7 +184,8 @@ pub(crate) async fn send(mut duplex: Duplex, vote: Vote, snapshot: Snapshot, opt
     let frame = received.map_err(|_| timeout_error("install the database", INSTALL_TIMEOUT))?;
     let response: InstallResponse = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
     if !response.error.is_empty() {
-        // The receiver's verification may have failed, which would mean that this node's database is corrupt.
+        // The receiver's verification may have failed, which could mean that this node's database is corrupt.
+        // `InvalidData` makes the caller request a verification.
         return Err(io::Error::new(io::ErrorKind::InvalidData, response.error));
     }
     messages::required_vote(response.vote)
@@ -374,7 +377,7 @@ fn compress_chunk(chunk: &Bytes) -> BulkFrameKind {
     }
 }
 
-/// Decompresses a chunk. Fails if `bytes` is malformed or expands to more than one chunk.
+/// Decompresses a chunk. Fails if `bytes` is malformed or expands to more than [`CHUNK_BYTES`].
 pub(crate) fn decompress_chunk(bytes: &[u8]) -> io::Result<Bytes> {
     let mut chunk = Vec::new();
     let limit = CHUNK_BYTES as u64 + 1;
@@ -626,7 +629,7 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
 }
 
 /// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters quarantine
-/// and wakes the paused apply, which then drops its batch.
+/// and wakes the paused state machine, which then drops its batch.
 fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
     let Some(index) = raft_node.progress.apply_wait.blocked_index() else {
         return Err(io::Error::other("the blocked entry was applied during the transfer"));
@@ -645,7 +648,8 @@ fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> 
 async fn serve_resync(raft_node: &Arc<RaftNode>, mut duplex: Duplex, request: ResyncRequest) -> io::Result<()> {
     match prepare_resync(raft_node, request).await {
         Ok(sender) => {
-            // Retain the log entries that the receiver needs after this database.
+            // Delay log purges during the transfer, because the receiver will need the entries that follow this copy of
+            // the database.
             let _transfer = raft_node.progress.begin_transfer();
             sender.stream(&mut duplex, None).await?;
             // Wait until the receiver has read everything, because dropping this end would close the stream.

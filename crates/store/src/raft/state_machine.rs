@@ -11,9 +11,11 @@
 //! the live database, which is pinned by a read transaction when a follower needs a copy.
 //!
 //! Invariants:
+//!
 //! * A reply is sent only after the batch that contains its entry has committed.
-//! * A local failure is reported once, stops Raft on this node, and never becomes a write's result (D4).
-//! * Entries are applied in order, exactly once (D2), and with the cluster's settings (D3).
+//! * A local failure never becomes a write's result (invariant D4). If the failure is permanent, it is reported once,
+//!   and the node stops Raft or enters quarantine.
+//! * Entries are applied in order, exactly once (invariant D2), and with the cluster's settings (invariant D3).
 
 use std::io;
 use std::sync::Arc;
@@ -54,8 +56,8 @@ const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, s
 /// a savepoint.
 pub(crate) const BATCH_ENTRIES_MAX: usize = 128;
 
-/// Maximum total size of the entries in one SQLite transaction. This limits a batch's memory use and how long it
-/// occupies the writer.
+/// A batch is applied in one SQLite transaction as soon as the total size of its entries reaches this limit. This
+/// bounds a batch's memory use and how long it occupies the write connection.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// openraft's state machine on this node.
@@ -109,7 +111,7 @@ impl StateMachine {
     }
 
     /// Records that Raft has delivered the entry at `index`. Stops the node if the entry was delivered twice or out of
-    /// order (D2).
+    /// order (invariant D2).
     fn record_delivery(&mut self, index: u64) -> io::Result<()> {
         if self.last_delivered.is_some_and(|last| last >= index) {
             let text = format!(
@@ -209,8 +211,9 @@ impl StateMachine {
         }
     }
 
-    /// Makes one attempt to apply a batch, inline if possible. On success, returns the entries that are not applied
-    /// yet. There are such entries if the batch was ended early, e.g. because its replies became too large.
+    /// Makes one attempt to apply a batch, on the current task if possible and on the apply thread otherwise. On
+    /// success, returns the entries that are not applied yet. Entries remain if the batch was ended early, e.g. because
+    /// its replies became too large.
     async fn try_apply_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let progress = self.progress.clone();
         let inline = self.executor.try_run_inline(|applier| {
@@ -246,7 +249,7 @@ impl StateMachine {
     }
 
     /// Handles an error that prevents this node from applying further entries. The node enters quarantine if its
-    /// database is corrupt and it can resync from another voter. Otherwise it stops (D4).
+    /// database is corrupt and it can resync from another voter. Otherwise it stops (invariant D4).
     fn quarantine_or_stop(&self, error: sqlite::Error, applied: &LastApplied) -> io::Result<()> {
         let reason = format!("apply: {}", error_chain(&error));
         let is_corrupt = matches!(error, sqlite::Error::CorruptDatabase { .. });
@@ -342,10 +345,11 @@ impl StateMachine {
         })
     }
 
-    /// Applies the entries that are known to be committed, stopping early if apply would have to pause.
+    /// Applies the entries that are known to be committed. Stops early at an entry that would have to be retried, e.g.
+    /// because the disk is full.
     ///
-    /// Must run before openraft starts. openraft would otherwise apply these entries during its own startup, and could
-    /// not vote while apply is paused.
+    /// Must run before openraft starts. openraft would otherwise apply these entries during its own startup, and this
+    /// node could not vote while such an entry was being retried.
     pub(crate) async fn replay_committed(&mut self) -> io::Result<()> {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
         let next = applied.map_or(0, |at| at.index + 1);
@@ -575,7 +579,7 @@ impl Batch {
     }
 }
 
-/// Converts a Raft log entry to the form that apply expects.
+/// Converts a Raft log entry to the form that the [`apply`] module expects.
 pub(crate) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
         EntryPayload::Blank => EntryBody::Blank,

@@ -99,7 +99,7 @@ impl CheckedComponent {
 pub enum CheckSeverity {
     /// The component is intact.
     Intact,
-    /// The component is in a state that a crash can cause. The next startup repairs it.
+    /// The finding requires no action, e.g. a state that a crash can cause and that the next startup repairs.
     Note,
     /// The component is corrupt, and the node must not start with it.
     Corrupt,
@@ -159,7 +159,7 @@ impl CheckFinding {
 pub trait CheckListener: Send + Sync + 'static {
     /// Receives the result of one step.
     fn on_finding(&self, finding: CheckFinding);
-    /// Reports that the check is still working on `what`. Called frequently.
+    /// Reports that the check is still running. `what` describes the current step. Called frequently.
     fn on_progress(&self, what: &str);
 }
 
@@ -226,9 +226,9 @@ pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
 struct CheckedLog {
     purged: Option<Position>,
     last: Option<Position>,
-    /// The term of the vote, or `None` if the vote cannot be decoded.
+    /// The term of the stored vote, 0 if there is no vote, or `None` if the vote cannot be decoded.
     vote_term: Option<u64>,
-    /// The first position of each term.
+    /// The position of the first record in each term.
     terms: Vec<Position>,
     is_intact: bool,
 }
@@ -637,7 +637,8 @@ fn describe_log_end(applied: Option<Position>, log: &CheckedLog) -> String {
     }
 }
 
-/// Unwraps the result of a check. Reports corruption to `listener` and returns `None` instead of failing.
+/// Returns the value of a successful check. If the check found a corrupt or unrecognized file, reports that to
+/// `listener` and returns `None`. Any other error is returned to the caller.
 fn report_corruption<T>(
     result: Result<T, sqlite::Error>,
     component: CheckedComponent,

@@ -48,8 +48,8 @@ pub(crate) struct NodeIdentity {
     /// The inter-node address that the identity was generated for.
     #[prost(string, tag = "2")]
     pub address: String,
-    /// The first identity that this directory had. The log's segments are marked with this value as their salt, so the
-    /// value must stay the same when the identity changes.
+    /// The first identity that this data directory had. Each log segment stores this value as its salt, which marks the
+    /// segment as belonging to this directory. The value must therefore stay the same when the identity changes.
     #[prost(fixed64, tag = "3")]
     pub salt: u64,
     /// The identity under which this directory was last a cluster member. The former identity is kept until the node
@@ -142,7 +142,8 @@ pub(crate) struct DirectoryLock {
     _file: File,
 }
 
-/// Creates the directory if necessary and locks it. Returns [`Error::DataDirLocked`] if another process has the lock.
+/// Creates the data directory `dir` if necessary and locks it. Returns [`Error::DataDirLocked`] if another process has
+/// the lock.
 pub(crate) fn lock_data_dir(dir: &Path) -> Result<DirectoryLock, Error> {
     fs::create_dir_all(dir).map_err(|source| io_error("create data directory", dir, source))?;
     let path = dir.join(LOCK_FILE);
@@ -174,11 +175,11 @@ pub(crate) fn lock_existing_data_dir(dir: &Path) -> Result<Option<DirectoryLock>
     }
 }
 
-/// Reads the identity, or returns `None` if the directory is new.
+/// Reads the identity from the data directory `dir`, or returns `None` if the directory is new.
 ///
 /// # Errors
 ///
-/// Returns [`Error::InvalidDataDir`] if the directory belongs to another system, or has data but no readable identity.
+/// Returns [`Error::InvalidDataDir`] if the directory belongs to rqlite, or has data but no readable identity.
 pub(crate) fn read(dir: &Path) -> Result<Option<NodeIdentity>, Error> {
     reject_rqlite_dir(dir)?;
     let path = dir.join(IDENTITY_FILE);

@@ -27,7 +27,7 @@ use crate::health::{DatabaseOrigin, ReplicaHealth};
 use crate::member::NodeId;
 use crate::raft::{codec, log_storage, membership};
 
-/// The recovery hint for a node that cannot use its data directory. The hint tells the operator to keep the files,
+/// The recovery hint for a node that cannot use its data directory. The hint advises the operator to keep the files,
 /// because they may be the last copy of the data.
 const REJOIN_HINT: &str = "move the data directory to a safe place and rejoin the node with an empty data directory";
 
@@ -180,8 +180,8 @@ async fn ensure_vote_is_current(
 
 /// Returns whether `applied`, the encoded form of the last applied membership, has a voter other than `id`.
 ///
-/// Callers use this when the log's vote is from an earlier term than the database. Such a log cannot contain a newer
-/// membership, so checking the last applied membership is sufficient.
+/// Memberships that are only in the log are not considered. This is sufficient if the log is behind the database, e.g.
+/// if its vote is from an earlier term, because such a log cannot contain a newer membership.
 pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result<bool> {
     let stored = applied.map(codec::decode_stored_membership).transpose()?;
     Ok(stored.is_some_and(|stored| membership::has_other_voters(stored.membership(), id)))
@@ -196,15 +196,16 @@ pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result
 ///      no  ─► fail with recovery instructions
 /// ```
 ///
-/// Raft can run without the database, because the vote and the entries are in the log, which is intact. The effects of
-/// the purged entries are restored by resyncing from the leader, whose database must be at least as recent. The entries
-/// in the log are applied after that.
+/// Raft can run without the data, because the vote and the entries are in the log, which is intact. The node uses an
+/// empty *placeholder* database until it has resynced from the leader, whose database must include at least the purged
+/// entries. The entries in the log are applied after that.
 ///
 /// Invariants:
+///
 /// * A placeholder database is marked as such in its directory, and fsynced together with that marker. It is therefore
 ///   never served, even if the quarantine file is lost.
 /// * A node fails to start if it may have acknowledged entries that existed only in the database, because it must not
-///   vote (D1).
+///   vote (invariant D1).
 pub(crate) struct DatabaseRecovery<'a> {
     pub id: NodeId,
     pub log: &'a log::Log,
@@ -306,7 +307,8 @@ impl<'a> DatabaseRecovery<'a> {
             error_chain(cause)
         );
         self.health.quarantine.enter(generation.number(), &reason);
-        // If the old database was already quarantined, `enter` did nothing and the file still names the old generation.
+        // If the old database was already quarantined, `enter` did nothing and the quarantine file still names the old
+        // generation. Rewrite the file so that it names the placeholder.
         self.health.quarantine.persist(generation.number());
         Ok(())
     }

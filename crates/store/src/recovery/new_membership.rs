@@ -219,7 +219,7 @@ pub fn read_last_members(dir: &Path) -> Result<(NodeId, Vec<ClusterMember>), Err
         salt: identity.salt,
         ..config.log.clone()
     };
-    // The flusher is never started, so nothing is written.
+    // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
     let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
     let last = log_storage::last_membership(&log, &applier.applied())
         .map_err(io_context("could not read the last membership"))?;

@@ -198,7 +198,8 @@ async fn replay_is_checked_against_verified_content_hashes() {
     for segment in &segments {
         replay.apply(segment, RecoveryTarget::End).expect("the same");
     }
-    // Simulate matching effects but different rows, as if a function returned a different result during replay.
+    // Alter the recorded content hash of the second verification. This simulates a replay that changes the same number
+    // of rows but stores different values, e.g. because a function returned a different result.
     for segment in &mut segments {
         for content in &mut segment.content_hashes {
             content.hash ^= u64::from(content.index == verified[1]);

@@ -8,7 +8,7 @@ use store::apply::changes::reader::{ChangeItem, WithoutValues};
 
 use crate::support::{Cluster, TIMEOUT, execute_ok, reopen, wait_for};
 
-/// Returns the indexes of the changes that `node` retains after `after`, and the ranges of any gaps.
+/// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
     let (mut indexes, mut gaps) = (Vec::new(), Vec::new());

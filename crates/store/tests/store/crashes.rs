@@ -40,7 +40,7 @@ impl SingleNode {
         insert_rows(&node, 1..=10).await;
         node.shutdown().await;
         copy_dir(&fixture.path("log"), &fixture.path("old-log"));
-        // Each restart begins a new term, so the old log also lags the database in terms.
+        // Each restart begins a new term, so the old log also ends in an earlier term than the database.
         for _ in 0..OLD_LOG_LAG_TERMS {
             fixture.start().await.expect("restarted").shutdown().await;
         }
@@ -219,7 +219,7 @@ async fn database_older_than_log_start_is_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_stops_when_raft_panics() {
     let fixture = SingleNode::new().await;
-    // The log's last term exceeds the vote, which violates an assertion in openraft.
+    // Make the log's last term exceed the term of the stored vote, which violates an assertion in openraft.
     append_uncommitted_entry(&fixture, 1_000).await;
     let node = open(config(fixture.dir.path(), "a", true), &fixture.network)
         .await

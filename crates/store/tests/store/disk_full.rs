@@ -1,4 +1,4 @@
-//! Tests that a node pauses apply and reports the reason when its disk is full.
+//! Tests that a node pauses applying entries and reports the reason when its disk is full.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use store::{Error, Node};
 
 use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, query, reopen, wait_for};
 
-/// A disk that fits only small transactions until `has_free_space` is set.
+/// A simulated disk that is full once the WAL exceeds 2 MB, until `has_free_space` is set.
 #[derive(Default)]
 struct SmallDisk {
     has_free_space: AtomicBool,
@@ -36,7 +36,7 @@ async fn form_cluster_on_small_disks(names: &[&str]) -> (Cluster, Arc<SmallDisk>
 
 const LARGE_INSERT: &str = "INSERT INTO t VALUES(randomblob(5000000))";
 
-/// Waits until `node` pauses apply, and returns the index of the entry that is waiting.
+/// Waits until `node` pauses applying entries, and returns the index of the entry that is waiting.
 async fn wait_until_apply_pauses(node: &Node) -> u64 {
     wait_for("suspended apply", || {
         let status = node.status();

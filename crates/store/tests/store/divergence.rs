@@ -58,7 +58,8 @@ async fn elect_leader(cluster: &Cluster, elect_node_c: bool) -> Node {
     }
 }
 
-/// Writes past the next index at which nodes record a state hash.
+/// Inserts enough rows to pass the next log index at which the nodes record a state hash. Returns the index of the last
+/// insert.
 async fn write_past_next_state_hash(cluster: &Cluster) -> u64 {
     let mut last = 0;
     for id in 0..8 {
@@ -274,8 +275,8 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     cluster.nodes.push(copy.clone());
     wait_for("a database", || (copy.status().restores == 1).then_some(())).await;
 
-    // Node a received its database from the leader, so the two count as a single vote. There is no majority, and no
-    // node is quarantined, even after the verification that node a requests.
+    // Node a received its database from the leader, so their matching hashes count only once in the comparison. There
+    // is no majority, and no node is quarantined, even after the verification that node a requests.
     for node in &cluster.nodes {
         wait_for("a verification", || node.status().health.content).await;
         let alarm = wait_for("an alarm", || {

@@ -20,10 +20,11 @@ async fn heartbeats_work_when_connecting_takes_longer_than_their_interval() {
     }
     let follower = cluster.follower().await;
     // The transfer fails unless a connection is established within an election timeout. Ignore the result, because a
-    // regular election then picks a leader.
+    // regular election picks a leader if the transfer fails.
     let _ = leader.transfer_leadership(Some(&follower.peer().name), TIMEOUT).await;
     let leader = cluster.leader().await;
-    // With no concurrent writes, a read index can be confirmed only by a heartbeat response.
+    // With no concurrent writes, a read index can be confirmed only by a heartbeat response. A successful linearizable
+    // read therefore shows that heartbeats work.
     wait_for("a confirmed read", || leader.is_leader().then_some(())).await;
     let mut confirmed = false;
     for _ in 0..20 {

@@ -220,7 +220,8 @@ async fn random_transactions_match_plain_sqlite() {
             // The follower has become the leader and would commit the transaction itself.
             continue;
         }
-        // There is no entry if the transaction rolled back, wrote nothing or violates a foreign key.
+        // A follower returns `NotLeader` only if there is an entry to commit. There is none if the transaction rolled
+        // back, wrote nothing or violates a foreign key.
         let Err(Error::NotLeader { .. }) = transaction.commit(make_commit_key(&format!("{number}")), TIMEOUT).await
         else {
             continue;

@@ -48,7 +48,8 @@ async fn wait_until_ready(node: &Node) {
     .await;
 }
 
-/// Stops `leader`, the last running node, and recovers it and `behind` as a two-node cluster. Returns the new leader.
+/// Stops `leader`, the last running node. Then recovers `leader` and the stopped node `behind` as a two-node cluster,
+/// and returns the new leader.
 async fn recover_as_two_node_cluster(cluster: &mut Cluster, leader: Node, behind: Config) -> Node {
     let ahead = config(cluster.dirs[0].path(), &leader.peer().name, true);
     cluster.network.unregister(&leader.peer().address);

@@ -10,7 +10,7 @@ use crate::support::{
     Cluster, InsertOutcomes, TIMEOUT, config, execute_ok, insert_until_stopped, open, read_ids, reopen, wait_for,
 };
 
-/// Number of concurrent writers. Each has its own ID range.
+/// Number of concurrent writers. Each inserts rows from its own range of IDs.
 const WRITERS: u64 = 16;
 
 const IDS_PER_WRITER: u64 = 1_000_000;
@@ -254,7 +254,8 @@ async fn directory_lock_is_released_after_all_writes_stop() {
         wait_for_more_entries(&node, 20).await;
         node.shutdown().await;
         stop.store(true, Ordering::Relaxed);
-        // The old handle is still alive, so this checks that shutdown itself released the lock.
+        // The stopped node's handle has not been dropped, so this checks that `shutdown` itself released the data
+        // directory lock.
         let next = open(config(dir.path(), "a", true), &network).await;
         let next = match next {
             Ok(next) => next,

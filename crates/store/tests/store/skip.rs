@@ -1,4 +1,4 @@
-//! Tests skipping an entry before, while and after it runs.
+//! Tests skipping a log entry before it is applied, while it is being applied, and after it has been applied.
 
 use std::path::Path;
 use std::process::Command;
@@ -132,8 +132,8 @@ async fn fast_write_is_admitted_first_after_slow_entry() {
     let cluster = Cluster::form_with(&["a"], |config| config.limits.steps_max = u64::MAX).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
-    // The node remembers a statement shape (the SQL without its literals) as fast only if the write completes within a
-    // second, so repeat the write until it does.
+    // A node classifies a write's fingerprint (the SQL without its literals) as fast only if the write completes within
+    // a second. Repeat the write until it is that fast.
     let after = loop {
         let started = Instant::now();
         let reply = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
@@ -295,7 +295,8 @@ async fn node_out_of_memory_resyncs_from_node_that_applied_the_write() {
     })
     .await;
     let search = prepare_large_search(&cluster.leader().await).await;
-    // The result depends on which node is the leader, since only node c can apply the write.
+    // Ignore the client's result, which depends on which node is the leader. Only node c has enough memory to apply the
+    // write.
     let _ = execute(&cluster.leader().await, &[search]).await;
     wait_for("two resyncs", || {
         let resyncs = cluster.nodes.iter().map(|node| node.status().health.resyncs);

@@ -86,7 +86,8 @@ impl Transport for TestTransport {
                     let _ = tokio::time::timeout(delay, std::future::pending::<()>()).await;
                 }
                 Some(Fault::Unresponsive) => {
-                    // Keep the channels open until the other side drops its ends.
+                    // Keep the peer's ends of the channels open, without reading from them, until the connecting node
+                    // drops its ends.
                     tokio::spawn(async move {
                         let _unread = from_here;
                         from_there.closed().await;
@@ -221,8 +222,8 @@ impl Cluster {
             .expect("a second node")
     }
 
-    /// Stops a follower and returns its configuration. Its directory moves to the end of `dirs`, so a test that reopens
-    /// the node must push it to the end of `nodes`.
+    /// Stops a follower and returns its configuration. The follower's directory moves to the end of `dirs`. To keep
+    /// `nodes` and `dirs` in the same order, a test that reopens the follower must push it to the end of `nodes`.
     pub async fn stop_a_follower(&mut self, leader: &Node) -> Config {
         let follower = self.nodes.iter().find(|node| node.peer() != leader.peer());
         let follower = follower.expect("a follower").clone();
@@ -256,7 +257,7 @@ impl Cluster {
     }
 }
 
-/// Waits until `probe` returns a value.
+/// Polls `probe` until it returns a value. Panics after [`TIMEOUT`], with a message that names `what`.
 pub async fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let deadline = tokio::time::Instant::now() + TIMEOUT;
     let mut poll = tokio::time::interval(POLL_INTERVAL);

@@ -95,7 +95,7 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         outcomes[..],
         [CommitOutcome::Committed(_), CommitOutcome::Conflict]
     ));
-    // A later abort reports the same outcome.
+    // Aborting a transaction that has already committed has no effect, and reports that it committed.
     let outcome = leader
         .abort_transaction(make_commit_key("one"), TIMEOUT)
         .await

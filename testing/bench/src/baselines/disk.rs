@@ -12,8 +12,8 @@ use anyhow::Context;
 
 const RECORD: [u8; 256] = [0x5a; 256];
 /// Write size for zero-filling a file: one page. Larger writes make Linux cache the file in larger units (folios), and
-/// `write_bytes` in `/proc/PID/io` counts a whole folio when any byte of it is modified. With 1 MB chunks, each
-/// inserted row would appear to write 1 MB.
+/// `write_bytes` in `/proc/PID/io` counts a whole folio when any byte of it is modified. If the file were filled in 1
+/// MB chunks, each row that a baseline server later appended to it would appear to write 1 MB.
 const ZERO_FILL_CHUNK_BYTES: usize = 4096;
 
 /// Throughput and latency of repeated fsyncs.
@@ -49,7 +49,7 @@ pub fn measure_fsyncs(dir: &Path, duration: Duration) -> anyhow::Result<FsyncRes
     })
 }
 
-/// Creates a file that contains `bytes` zero bytes, and fsyncs the file.
+/// Creates a zero-filled file that is `bytes` bytes long, rounded down to a whole page, and fsyncs the file.
 pub fn create_zero_filled(path: &Path, bytes: u64) -> anyhow::Result<File> {
     let file = File::create(path).with_context(|| format!("could not create {}", path.display()))?;
     let zeros = vec![0; ZERO_FILL_CHUNK_BYTES];

@@ -49,8 +49,8 @@ pub fn fetch_fsync_count(address: &str) -> Option<u64> {
     })
 }
 
-/// Queries `nodes`, a list of HTTP addresses, and returns the leader's address. Returns `None` if no node knows a
-/// leader.
+/// Requests the member list from `nodes`, a list of HTTP addresses, and returns the leader's address. Returns `None` if
+/// no node reports one of these addresses as the leader.
 pub fn find_leader(nodes: &[String]) -> Option<String> {
     nodes.iter().find_map(|node| {
         let (_, body) = http_get(node, "/nodes?ver=2").ok()?;

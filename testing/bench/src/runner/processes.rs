@@ -30,7 +30,8 @@ impl ChildProcess {
 
 impl Drop for ChildProcess {
     fn drop(&mut self) {
-        // The process may have exited already, but it must still be reaped.
+        // `kill` can fail if the process has already exited. Call `wait` in either case, so that no zombie process
+        // remains.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

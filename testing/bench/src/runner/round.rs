@@ -143,8 +143,8 @@ fn measure_baselines_only(
 /// Measures a scenario's baseline server. Returns `None` if the scenario is compared with the raw disk or raw SQLite
 /// instead, because those were already measured at the start of the round.
 ///
-/// If the scenario tracks I/O, this function also measures the write server that has a separate disk thread, and
-/// records that result in `samples`.
+/// If the report includes the scenario's I/O cost per row, this function also measures the write server that has a
+/// separate disk thread, and records that result in `samples`.
 fn measure_baseline(
     options: &RunnerOptions,
     servers: &BaselineServers,
@@ -312,7 +312,8 @@ fn measure_scenario(
     Ok(())
 }
 
-/// Returns what to compare a scenario with: its baseline server's results, or a raw baseline's rate from this round.
+/// Returns the baseline result for `scenario`: the baseline server's measurement, or the latest rate of the raw disk or
+/// SQLite benchmark. Returns `None` if there is no such measurement.
 fn find_baseline_result(
     scenario: &BenchScenario,
     baseline: Option<Measurement>,

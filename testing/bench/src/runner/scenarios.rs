@@ -33,7 +33,7 @@ pub enum Baseline {
 /// A benchmark scenario, which is one row in the results table.
 #[derive(Debug, Clone, Copy)]
 pub struct BenchScenario {
-    /// Name in the table.
+    /// The scenario's name in the results table.
     pub name: &'static str,
     /// The node that receives the requests.
     pub target: TargetNode,
@@ -76,7 +76,8 @@ const fn scenario(
 use Baseline::{Noop, Raw, Read, Replicated, Write};
 use TargetNode::{Follower, Leader, Single};
 
-/// All scenarios in execution order. Reads run first, so that earlier writes do not affect what is cached.
+/// All scenarios in execution order. For both the single node and the cluster, reads run first, so that the write
+/// scenarios do not affect what is cached.
 #[rustfmt::skip]
 pub const SCENARIOS: &[BenchScenario] = &[
     scenario("point reads, level none", Single, "read -l none", 64, Read, 17_564.0),

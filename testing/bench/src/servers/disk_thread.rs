@@ -63,7 +63,7 @@ fn run_disk_thread(pending: &Receiver<PendingInsert>, mut storage: Storage, coun
         counters.rows.fetch_add(batch.len() as u64, Ordering::Relaxed);
         counters.fsyncs.fetch_add(1, Ordering::Relaxed);
         for pending in batch {
-            // The client may have disconnected.
+            // Sending fails if the client has disconnected, which is harmless.
             let _ = pending.done.send(());
         }
     }

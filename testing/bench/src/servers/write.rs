@@ -1,8 +1,8 @@
 //! The write baseline, which uses group commit. All pending writes share one log append, one fsync and one SQLite
 //! transaction, and are then acknowledged.
 //!
-//! There is no Raft, JSON parsing (the body is the value), batching delay or second thread. During an fsync, new
-//! requests wait in the socket buffers and form the next batch.
+//! There is no Raft, batching delay or second thread. There is no JSON parsing either, because the whole request body
+//! is inserted as the row's value. During an fsync, new requests wait in the socket buffers and form the next batch.
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;
@@ -28,7 +28,7 @@ pub(super) struct PendingInsert {
     pub(super) done: oneshot::Sender<()>,
 }
 
-/// The pending writes and counters that the request handlers share with the flusher task.
+/// The pending writes and counters. The request handlers share them with the flusher task, which stores each batch.
 #[derive(Default)]
 pub(super) struct InsertQueue {
     pending: RefCell<Vec<PendingInsert>>,
@@ -54,7 +54,7 @@ impl InsertQueue {
         self.rows.set(self.rows.get() + batch.len() as u64);
         self.fsyncs.set(self.fsyncs.get() + 1);
         for write in batch {
-            // The client may have disconnected.
+            // Sending fails if the client has disconnected, which is harmless.
             let _ = write.done.send(());
         }
     }

@@ -23,7 +23,8 @@ impl WorkloadClient {
         (self.next_write_id(), steps)
     }
 
-    /// Runs a transaction in one request.
+    /// Runs a random list-append transaction and records it in the history. The transaction is sent as one request,
+    /// unless `--weaken batches` is set.
     pub(super) fn run_list_transaction(&mut self) {
         let (id, steps) = self.generate_list_transaction();
         let begin = self.round.suite.next_timestamp();

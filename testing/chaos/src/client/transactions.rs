@@ -1,8 +1,8 @@
-//! Runs interactive transactions, in all modes and on all nodes.
+//! Runs interactive transactions in the `write`, `deferred` and `concurrent` modes, on random nodes.
 //!
-//! A transfer reads two balances and writes back values that the client computed, so a lost update changes the total.
-//! List transactions send one step per request. A COMMIT with an unknown outcome is retried on random nodes until the
-//! outcome is known.
+//! A transfer reads two account balances and writes back values that the client computed, so a lost update changes the
+//! sum of all balances. List-append transactions send one step per request. A COMMIT with an unknown outcome is retried
+//! on random nodes until the outcome is known or the attempts are exhausted.
 
 use checkers::history::{Effect, Outcome, RecordedWrite, WriteId};
 use checkers::json::{self, Envelope, integer_column};
@@ -154,8 +154,8 @@ impl WorkloadClient {
         })
     }
 
-    /// Executes statements in a transaction, then sleeps for a random think time, as an application would between
-    /// requests. Returns `None` if the transaction has ended or the outcome of the statements is unknown.
+    /// Executes statements in a transaction, then pauses for a random time, as an application would between requests.
+    /// Returns `None` if the transaction has ended or the outcome of the statements is unknown.
     fn execute_in_transaction(
         &mut self,
         open: &OpenTransaction,
@@ -185,14 +185,14 @@ impl WorkloadClient {
     /// Rolls a transaction back, or occasionally leaves it open as a crashed client would.
     fn abandon_transaction(&mut self, open: &OpenTransaction) -> Outcome {
         if !self.rng.one_in(8) {
-            // If this request fails, the transaction times out.
+            // A failure of this request is ignored, because the server then ends the transaction after a timeout.
             _ = self.send_transaction_request(open.node, "/db/transaction/rollback", "", Some(open));
         }
         Outcome::Rejected
     }
 
-    /// Commits, retrying on random nodes until the outcome is known. Sometimes repeats the COMMIT to check that the
-    /// outcome is stable.
+    /// Commits, retrying on random nodes until the outcome is known or the attempts are exhausted. Sometimes repeats
+    /// the COMMIT to check that it reports the same outcome.
     fn commit_with_retry(&mut self, open: &OpenTransaction) -> Outcome {
         let mut node = open.node;
         for _ in 0..WRITE_ATTEMPTS_MAX {

@@ -24,7 +24,7 @@ use crate::network::MachineId;
 use crate::workload::{self, make_statement};
 use crate::world::World;
 
-/// The server-side timeout parameter, slightly shorter than the client's own timeout.
+/// The query parameter that sets the server-side timeout, which is slightly shorter than the client's own timeout.
 const TIMEOUT_PARAMETER: &str = "timeout=3s";
 
 /// The outcome of an HTTP request.
@@ -146,8 +146,8 @@ impl SimClient {
         });
     }
 
-    /// Returns the node that served the read, and the rows of each statement. Returns `None` if the response is missing
-    /// or untrusted.
+    /// Sends a read request over HTTP. Returns the node that served the read, and the rows of each statement. Returns
+    /// `None` if there is no response, the read fails, or any node's database may be corrupt.
     async fn read_over_http(
         &mut self,
         level: ReadLevel,
@@ -243,7 +243,8 @@ pub fn with_body_hash(key: IdempotencyKey, statements: &[Statement]) -> Idempote
     IdempotencyKey { origin }
 }
 
-/// Converts a JSON response to the store's reply type, leaving out what JSON does not carry.
+/// Converts a JSON response to the store's reply type. Only errors and row values are converted. Column names, column
+/// types and write counters keep their default values.
 fn reply_from_envelope(envelope: &Envelope, index: u64) -> WriteReply {
     WriteReply {
         outcomes: envelope.results.iter().map(statement_result_from_json).collect(),

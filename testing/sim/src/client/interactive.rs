@@ -1,4 +1,5 @@
-//! Runs interactive transactions, in every mode and on every node.
+//! Runs interactive transactions in every transaction mode. Concurrent transactions run on any node, and the other
+//! modes run on the leader.
 //!
 //! A transfer reads two account balances and writes back values that the client computed, so a lost update changes the
 //! total balance. List-append transactions send one step per request. If the outcome of a COMMIT is unknown, the client
@@ -297,7 +298,7 @@ impl SimClient {
             }
         };
         self.world.counts.add(name);
-        // A corrupt leader may reach a different decision than the other nodes.
+        // A leader whose database is corrupt may report a different outcome than the other nodes reach.
         if is_any_database_corrupt(&self.world) {
             TransactionOutcome::Unknown
         } else {
@@ -306,7 +307,7 @@ impl SimClient {
     }
 }
 
-/// Returns the integer in the first cell of a query result.
+/// Returns the integer in the first cell of the first result, or `None` if there is no such integer.
 fn first_integer(results: &[StatementResult]) -> Option<i64> {
     let Some(OutcomeKind::Rows(rows)) = &results.first()?.kind else {
         return None;

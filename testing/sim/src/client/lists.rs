@@ -51,7 +51,8 @@ impl SimClient {
                 Some(_) if is_certain => (ObservedOutcome::Rejected, steps),
                 Some(_) => (ObservedOutcome::Unknown, steps),
             },
-            // The entry is committed, but a corrupt leader's reply does not prove its result.
+            // The entry is committed, but the leader's database may be corrupt, so its reply does not prove that the
+            // transaction succeeded.
             RetryResult::Untrusted(_) => (ObservedOutcome::Unknown, steps),
             RetryResult::Rejected => (ObservedOutcome::Rejected, steps),
             RetryResult::Unknown => (ObservedOutcome::Unknown, steps),

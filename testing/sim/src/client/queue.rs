@@ -14,8 +14,8 @@ use crate::network::MachineId;
 use crate::workload;
 use crate::world::World;
 
-/// Offset added to the client ID for queued writes. Clients never read the rows of these IDs, so only the final check
-/// examines them.
+/// Offset added to the client ID for queued writes. Clients never read the rows that have the resulting IDs, so only
+/// the check at the end of the run examines those rows.
 const CLIENT_ID_OFFSET: u64 = 1_000;
 
 /// Maximum time that a client waits for a queued write.
@@ -79,7 +79,7 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
                 value: None,
             }
         }
-        // The process is shutting down, or there was no leader for a long time.
+        // The server could not determine the outcome, because it is shutting down or had no leader for a long time.
         (200, Some(envelope)) if envelope.code.as_deref() == Some("outcome_unknown") => Outcome::Unknown,
         (408, _) => Outcome::Unknown,
         _ if is_untrusted => Outcome::Unknown,

@@ -57,7 +57,8 @@ impl SimClient {
             // The operation definitely had no effect, so it is not recorded in the history.
             Outcome::Rejected => return,
             Outcome::Unknown => (action, None),
-            // A corrupt leader's reply does not prove whether a swap succeeded.
+            // The leader's database may be corrupt, so its reply does not prove whether a compare-and-swap succeeded.
+            // Record the outcome as unknown.
             Outcome::Acknowledged { index, .. } if self.is_reply_untrusted => {
                 self.seen_index = self.seen_index.max(index);
                 (action, None)

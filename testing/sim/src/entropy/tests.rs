@@ -10,8 +10,8 @@ fn hash_with_seed(seed: u64) -> u64 {
 
 #[test]
 fn hash_keys_are_a_function_of_the_seed() {
-    // The RNG is process-wide, so a concurrent test may consume random bytes and spoil an attempt. One successful
-    // attempt is therefore enough.
+    // The RNG is process-wide, so a concurrent test may consume random bytes and make a comparison fail. The test
+    // therefore repeats each comparison and requires only one success.
     assert!(
         (0..1000).any(|_| hash_with_seed(7) == hash_with_seed(7)),
         "the same seed never produced the same hasher keys"

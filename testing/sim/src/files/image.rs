@@ -181,7 +181,8 @@ impl FileImage {
     }
 }
 
-/// Splits a write of `bytes` at `offset` at sector boundaries.
+/// Splits a write of `bytes` at `offset` into parts that do not cross a sector boundary. Returns each part with its
+/// file offset.
 fn split_into_sectors(offset: usize, bytes: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let mut start = offset;
     let mut rest = bytes;

@@ -11,7 +11,7 @@ pub const BUFFER_BYTES: usize = 64 * 1024;
 /// An HTTP POST request.
 #[derive(Debug, Clone, Copy)]
 pub struct HttpRequest<'r> {
-    /// Path and query.
+    /// The URL path, including the query string.
     pub path: &'r str,
     /// The idempotency key.
     pub key: Option<&'r str>,
@@ -24,7 +24,7 @@ pub struct HttpRequest<'r> {
 pub struct HttpResponse {
     /// The HTTP status code.
     pub status: u16,
-    /// The log index of a write.
+    /// The Raft log index from the `X-Quorlite-Index` header, if present.
     pub index: Option<u64>,
     /// The node that executed the request.
     pub served_by: String,

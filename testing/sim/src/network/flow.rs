@@ -18,7 +18,7 @@ use crate::release::{self, Release};
 /// can still be delivered. The production transport uses the same limit.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The state of a stream, shared by its two flows and the network.
+/// The state of a stream, shared by the network and the stream's two `Flow`s, one for each direction.
 pub struct Link {
     ends: (MachineId, MachineId),
     channel: Channel,
@@ -85,7 +85,7 @@ impl Link {
 
     /// Resolves when the stream stops delivering frames.
     async fn wait_stopped(&self) {
-        // The sender lives as long as `self`.
+        // The sender lives as long as `self`, so this cannot fail.
         let _ = self
             .state
             .subscribe()
@@ -113,9 +113,10 @@ pub struct Flow {
     processes: [Arc<SimProcess>; 2],
     /// The frames in flight, with their delivery times.
     in_flight: VecDeque<(Instant, Bytes)>,
-    /// The sender has closed its end. Frames in flight are still delivered.
+    /// Whether the sender has closed its end. Frames in flight are still delivered.
     is_closing: bool,
-    /// The receiver has closed its end. This flow drops its frames, but the opposite flow still delivers.
+    /// Whether the receiver has closed its end. If so, this flow drops its frames, but the flow in the opposite
+    /// direction still delivers frames.
     is_receiver_closed: bool,
 }
 

@@ -12,13 +12,13 @@ const BYTES_PER_MS: usize = 100_000;
 pub struct Route {
     /// Minimum delay of a frame.
     pub latency: Duration,
-    /// Maximum additional delay.
+    /// Maximum random delay that is added to `latency`.
     pub jitter: Duration,
     /// The factor by which the route is slower than normal. It multiplies the latency and divides the bandwidth.
     pub slowdown: u32,
-    /// The route is partitioned and delivers nothing.
+    /// Whether the route is partitioned, in which case it delivers nothing.
     pub is_partitioned: bool,
-    /// One end is paused. Frames wait, but streams do not time out.
+    /// Whether the process at either end is paused. If so, frames wait, but streams do not time out.
     pub is_paused: bool,
 }
 
@@ -46,7 +46,8 @@ impl Route {
         }
     }
 
-    /// Picks the delay for a frame of `bytes` bytes, including an occasional retransmission after packet loss.
+    /// Picks a random delay for a frame that is `bytes` bytes long, including an occasional retransmission after packet
+    /// loss.
     pub fn pick_delay(&self, rng: &mut SeededRng, bytes: usize) -> Duration {
         let jitter = rng.below(u64::try_from(self.jitter.as_micros()).unwrap_or(u64::MAX));
         let retransmission = if rng.one_in(200) {

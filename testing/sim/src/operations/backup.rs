@@ -55,7 +55,7 @@ impl BackupThread {
     fn spawn(node: Node, kind: BackupKind) -> BackupThread {
         let (resume, resumed) = sync_channel::<()>(0);
         let (sender, chunks) = sync_channel(1);
-        // Enter the runtime, so that the thread sees virtual time.
+        // Enter the Tokio runtime on the new thread, so that the thread uses the simulation's virtual time.
         let runtime = tokio::runtime::Handle::current();
         std::thread::spawn(move || {
             let _context = runtime.enter();
@@ -78,7 +78,7 @@ impl BackupThread {
             });
             // Drop the node before the simulation resumes.
             drop(node);
-            // The receiver is gone if the simulation has ended.
+            // Ignore a send error, which means that the simulation is no longer waiting for this backup.
             sender.send(BackupChunk::End(result.map(|()| buffer))).ok();
         });
         BackupThread { resume, chunks }

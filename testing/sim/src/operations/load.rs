@@ -264,9 +264,9 @@ impl LoadData {
         offset >= self.bytes.len()
     }
 
-    /// Sends the request that applies the staged data to the leader, and retries while that is safe. Returns `None` if
-    /// every attempt was rejected before it was appended to the log. `None` implies nothing about the outcome of an
-    /// earlier call with the same key.
+    /// Sends the leader the request to apply the staged data, and retries while that is safe. Returns `None` if every
+    /// attempt was rejected before it was appended to the log. `None` implies nothing about the outcome of an earlier
+    /// call with the same key.
     async fn finish_load(&self, world: &World, rng: &mut SeededRng) -> Option<ObservedOutcome> {
         let loading = LoadRequest {
             load_id: self.load_id,
@@ -302,9 +302,10 @@ impl LoadData {
     fn outcome_from_reply(&self, reply: &WriteReply, may_be_corrupt: bool, is_certain: bool) -> ObservedOutcome {
         match first_error(reply) {
             None => ObservedOutcome::Committed,
-            // A corrupt node may reject a load that the other nodes accept.
+            // A node whose database is corrupt may reject a load that the other nodes accept.
             Some(_) if may_be_corrupt && !self.is_invalid => ObservedOutcome::Unknown,
-            // With an idempotency key, this failure proves that the earlier attempts had no effect either.
+            // The load had no effect if no earlier attempt had an unknown outcome. With an idempotency key, this
+            // failure also proves that such earlier attempts had no effect.
             Some(_) if is_certain || self.key.is_some() => ObservedOutcome::Rejected,
             Some(_) => ObservedOutcome::Unknown,
         }

@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of attempts per request.
 const ATTEMPTS_MAX: u64 = 12;
 
-/// Reads a node's applied index from its system table.
+/// The query that reads a node's applied index from its system table.
 const APPLIED_INDEX_SQL: &str = "SELECT idx FROM sqlite_quorlite";
 
 /// A client of the oracle workload.
@@ -46,7 +46,7 @@ enum AttemptResult {
 }
 
 impl OracleClient {
-    /// Creates client number `id`.
+    /// Creates the client with the given `id`.
     pub fn new(world: Arc<World>, id: u64) -> OracleClient {
         let rng = SeededRng::new(world.plan.seed, &format!("oracle's client {id}"));
         let mut settings = SeededRng::new(world.plan.seed, "settings");
@@ -214,7 +214,7 @@ impl OracleClient {
         if running.node.check_quarantine().is_err() {
             return;
         }
-        match sample_contents(&running) {
+        match read_database_contents(&running) {
             Ok(Some(sample)) if running.process.is_alive() => self.world.oracle.record_sample(sample),
             Err(error) if running.process.is_alive() && !running.process.may_stop() => {
                 self.world.fail(format!(
@@ -228,8 +228,9 @@ impl OracleClient {
 }
 
 /// Returns the node's full content, or `None` if it has not applied any entry.
-pub fn sample_contents(running: &RunningNode) -> Result<Option<ContentSample>, String> {
-    // All of these queries see the same state, because apply runs on this thread and the queries never yield.
+pub fn read_database_contents(running: &RunningNode) -> Result<Option<ContentSample>, String> {
+    // All of these queries see the same state, because log entries are applied on this same thread and the queries
+    // never yield.
     let mut run_query = |query: &str| node_query::query_rows(&running.node, query);
     let index = run_query(APPLIED_INDEX_SQL)?;
     let contents = DatabaseContents::read(&mut run_query)?;

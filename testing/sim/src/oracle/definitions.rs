@@ -139,7 +139,7 @@ impl Grammar {
         definition
     }
 
-    /// Generates a value without a subquery, as a column default requires.
+    /// Generates a value without a subquery, because SQLite does not allow subqueries in a column default.
     fn default_value(&mut self, kind: ColumnType) -> String {
         loop {
             let value = self.generate_value(kind);
@@ -149,7 +149,8 @@ impl Grammar {
         }
     }
 
-    /// Sometimes adds a foreign key column, and returns the name of its parent table.
+    /// Sometimes adds a foreign key column to the table that is being defined. Returns the name of the parent table, or
+    /// `None` if no column was added.
     fn add_foreign_key(
         &mut self,
         shape: TableKind,

@@ -150,7 +150,8 @@ impl Grammar {
         }
     }
 
-    /// Generates an expression over `columns`, each qualified with `prefix`.
+    /// Generates an expression of type `kind` that may refer to one of `columns`. `prefix`, e.g. `new.`, is prepended
+    /// to the column name.
     pub fn generate_expression(&mut self, columns: &[ColumnModel], prefix: &str, kind: ColumnType) -> String {
         if columns.is_empty() || self.rng.one_in(3) {
             return self.generate_value(kind);
@@ -177,7 +178,7 @@ impl Grammar {
         }
     }
 
-    /// Generates a condition over `columns`, each qualified with `prefix`.
+    /// Generates a condition that may refer to any of `columns`. `prefix`, e.g. `new.`, is prepended to their names.
     pub fn generate_condition(&mut self, columns: &[ColumnModel], prefix: &str) -> String {
         if columns.is_empty() {
             return "1".to_owned();

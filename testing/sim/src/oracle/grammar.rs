@@ -16,9 +16,9 @@ use command::request::{Parameter, RequestKind, Statement, Value};
 use crate::oracle::model::{ColumnType, SchemaModel};
 use crate::rng::SeededRng;
 
-/// The target number of tables. While the schema has fewer ordinary tables than the start of this range, every request
-/// creates a table. Once the schema has four more tables and views than the end of the range, DDL requests drop one
-/// instead.
+/// The target number of tables. While the schema has fewer ordinary tables than `start`, every request creates a table.
+/// Once the schema has at least `end + 4` tables and views, DDL requests drop a table or view instead of creating
+/// anything.
 const TABLE_COUNT_TARGET: std::ops::Range<usize> = 4..9;
 
 /// The statement kinds that are counted. A large enough range of seeds must cover all of them.
@@ -86,8 +86,8 @@ pub struct GeneratedRequest {
 pub struct Grammar {
     pub(super) rng: SeededRng,
     pub(super) model: SchemaModel,
-    /// Set while generating DDL, because `changes()` behaves differently inside a trigger
-    /// (docs/reference/compatibility.md).
+    /// True while DDL is being generated. `changes()` is not generated during that time, because it behaves differently
+    /// inside a trigger (docs/reference/compatibility.md).
     pub(super) is_generating_ddl: bool,
     /// Whether this seed uses virtual tables.
     pub(super) has_virtual_tables: bool,
@@ -238,9 +238,9 @@ impl Grammar {
 
     /// Generates a PRAGMA that affects the statements after it.
     ///
-    /// The PRAGMA never allows orphaned rows, because SQLite's later handling of such rows depends on what else is in
-    /// the transaction. It also never enables recursive triggers, because plain SQLite has no step budget to stop
-    /// infinite recursion.
+    /// The PRAGMA never allows orphaned rows, i.e. rows that violate a foreign key, because SQLite's later handling of
+    /// such rows depends on what else is in the transaction. It also never enables recursive triggers, because plain
+    /// SQLite has no step budget to stop infinite recursion.
     fn generate_setting_pragma(&mut self) -> String {
         self.record_kind("setting");
         let on = *self.rng.pick(&["ON", "OFF"]);
@@ -388,7 +388,8 @@ impl Grammar {
         vec![self.generate_failing_statement()]
     }
 
-    /// Returns a statement that cannot succeed, for one of several reasons.
+    /// Returns a statement that is meant to fail, e.g. because of a syntax error, a missing table or a constraint
+    /// violation.
     fn generate_failing_statement(&mut self) -> Statement {
         self.record_kind("failing");
         let small = self.small_integer();
@@ -410,7 +411,8 @@ impl Grammar {
         })
     }
 
-    /// Inserts a child row before its parent row, and sometimes omits the parent.
+    /// Generates statements that insert a child row before its parent row. Sometimes the parent row is not inserted at
+    /// all.
     fn insert_child_first(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
         let parent = self.model.pick_table(&mut self.rng, |table| table.parent.is_some());
         let Some(child) = parent else {

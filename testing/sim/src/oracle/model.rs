@@ -34,17 +34,17 @@ pub struct ColumnModel {
 /// The kind of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TableKind {
-    /// With `id INTEGER PRIMARY KEY` as its first column.
+    /// An ordinary table with `id INTEGER PRIMARY KEY` as its first column.
     Rowid,
-    /// WITHOUT ROWID, with a primary key of the first two columns.
+    /// A WITHOUT ROWID table whose primary key consists of its first two columns.
     WithoutRowid,
-    /// STRICT, with `id INTEGER PRIMARY KEY` as its first column.
+    /// A STRICT table with `id INTEGER PRIMARY KEY` as its first column.
     Strict,
-    /// Without a primary key.
+    /// An ordinary table without a primary key.
     NoPrimaryKey,
-    /// FTS5.
+    /// An FTS5 virtual table.
     Fts,
-    /// R-Tree.
+    /// An R-Tree virtual table.
     Rtree,
     /// A view without triggers.
     View,
@@ -70,9 +70,9 @@ pub struct TableModel {
 pub struct SchemaModel {
     /// Tables and views.
     pub tables: Vec<TableModel>,
-    /// Indexes.
+    /// The names of the indexes.
     pub indexes: Vec<String>,
-    /// Triggers.
+    /// The names of the triggers.
     pub triggers: Vec<String>,
     name_counter: u64,
 }
@@ -129,7 +129,8 @@ impl SchemaModel {
         self.triggers.retain(|trigger| trigger != name);
     }
 
-    /// Removes a column, and every table that has fewer than two columns left.
+    /// Removes the column called `name` from every table, and then removes every table that has fewer than two columns
+    /// left.
     pub fn remove_column(&mut self, name: &str) {
         for table in &mut self.tables {
             table.columns.retain(|column| column.name != name);

@@ -1,4 +1,5 @@
-//! Generates random SELECTs, which run during apply as part of a write request. Each has a deterministic row order.
+//! Generates random SELECTs. They are sent as part of a write request, so they run when its log entry is applied. Each
+//! SELECT has a deterministic row order.
 
 use command::request::Statement;
 

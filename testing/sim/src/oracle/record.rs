@@ -67,7 +67,7 @@ pub struct ContentSample {
     pub contents: DatabaseContents,
 }
 
-/// Does nothing. Release builds have no apply hook, and cannot run the oracle.
+/// Does nothing. Release builds do not have the hook that reports applied entries, and therefore cannot run the oracle.
 #[cfg(not(debug_assertions))]
 fn set_batch_listener(_: impl FnMut(&[Entry]) + 'static) {}
 
@@ -98,8 +98,8 @@ impl Oracle {
 
     /// Replays the recording on plain SQLite, and returns the mismatches.
     pub fn check(&self, foreign_keys: bool, counts: &EventCounts) -> Vec<String> {
-        // Stop recording, because shrinking a failing case applies entries on this thread, and those must not be
-        // recorded.
+        // Stop recording first. Shrinking a failing case applies more entries on this thread, and those entries must
+        // not be recorded.
         set_batch_listener(|_| ());
         let recording = self.recording.lock();
         counts.add_many("entries", recording.entries.len() as u64);

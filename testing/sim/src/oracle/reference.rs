@@ -143,9 +143,9 @@ impl ReferenceDatabase {
         self.enforce_foreign_keys(on);
     }
 
-    /// Sets whether foreign keys are enforced, as the PRAGMA does outside a transaction.
+    /// Sets whether foreign keys are enforced, as `PRAGMA foreign_keys` does outside a transaction.
     fn enforce_foreign_keys(&self, on: bool) {
-        // This fails only for an unknown setting.
+        // Ignore the result, because this call fails only for a setting that SQLite does not recognize.
         let _ = self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, on);
     }
 
@@ -292,7 +292,8 @@ impl ReferenceDatabase {
         on.unwrap_or(self.foreign_keys)
     }
 
-    /// Drops a table, unless that would change the content of other tables (docs/reference/compatibility.md).
+    /// Runs `statement`, which drops `table`. Returns an error if that changes the content of other tables, because
+    /// Quorlite rejects such a drop (docs/reference/compatibility.md).
     fn drop_table(
         &self,
         table: &str,
@@ -325,7 +326,7 @@ impl ReferenceDatabase {
         outcome
     }
 
-    /// Returns the rows of all tables except SQLite's internal tables, `table` and its shadow tables.
+    /// Returns the rows of every table, except for `table`, its shadow tables and SQLite's internal tables.
     fn other_table_rows(&self, table: &str) -> Vec<Result<Vec<Row>, String>> {
         let names = "SELECT name FROM sqlite_schema WHERE type='table' AND name NOT LIKE 'sqlite%' ORDER BY name";
         let names = self.query(names).unwrap_or_default();
@@ -461,7 +462,7 @@ fn collect_rows(statement: &mut Statement<'_>, into: &mut Vec<Row>) -> Result<()
     loop {
         match rows.next() {
             Ok(Some(row)) => {
-                // SQLite may have re-prepared the statement after a schema change.
+                // Read the column count again, because SQLite may have re-prepared the statement after a schema change.
                 let columns = row.as_ref().column_count().max(columns);
                 let cells = (0..columns).map(|column| row.get_ref(column).map(to_cell));
                 into.push(Row {

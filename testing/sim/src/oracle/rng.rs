@@ -40,7 +40,7 @@ impl ReferenceRng {
         if number < 0 { -(number & i64::MAX) } else { number }
     }
 
-    /// Returns the next result of `randomblob()`.
+    /// Returns the next result of `randomblob(length)`.
     pub fn next_bytes(&mut self, length: usize) -> Vec<u8> {
         let words = length.div_ceil(4);
         let mut bytes: Vec<u8> = (0..words).flat_map(|_| self.next_word().to_le_bytes()).collect();

@@ -2,7 +2,8 @@
 //! removed one group at a time as long as the result still differs from plain SQLite.
 //!
 //! A mismatch that occurs only in a cluster cannot be reproduced this way, and is reported with all entries. This
-//! module also checks that the applier reaches the same state regardless of batch boundaries and restarts (D3).
+//! module also checks that the applier reaches the same state regardless of batch boundaries and restarts (invariant
+//! D3).
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -50,10 +51,12 @@ const COMPARED_MODES: [ApplyMode; 2] = [
     },
 ];
 
-/// Reads the counters and the effect hash from `sqlite_quorlite`. The effect hash covers all entries so far.
+/// The query that reads the counters, the effect hash and the last timestamp from `sqlite_quorlite`. The effect hash
+/// summarizes the effects of all entries that have been applied so far.
 const APPLY_STATE_SQL: &str = "SELECT last_rowid, changes, total_changes, effect, clock_us FROM sqlite_quorlite";
 
-/// Shrinks `writes` to a minimal list that still shows a mismatch, and formats it as SQL.
+/// Shrinks `writes` to a shorter list that still shows a mismatch, and formats that list as SQL. If the mismatch cannot
+/// be reproduced without a cluster, formats all of `writes`.
 pub fn shrink_and_format_report(writes: &[WriteRequest], foreign_keys: bool) -> String {
     for batch in BATCH_SIZES {
         let differs = |writes: &[WriteRequest]| find_mismatch(writes, foreign_keys, batch);
@@ -163,7 +166,7 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
 }
 
 /// Checks that the applier's internal state does not depend on batching or restarts. If the state differs, returns a
-/// report with a minimal list of entries.
+/// report with a reduced list of entries that still shows the difference.
 pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> Option<String> {
     for mode in COMPARED_MODES {
         let differs = |writes: &[WriteRequest], mode| {
@@ -181,7 +184,8 @@ pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> 
         let Some(mismatch) = differs(writes, mode) else {
             continue;
         };
-        // Removing entries shifts the batch boundaries and the restarts, so restart before every entry while shrinking.
+        // Removing entries shifts the batch boundaries, and with them the points at which the applier restarts. If this
+        // mode has restarts, restart before every entry while shrinking, so that the relevant restart is not lost.
         let shrink_mode = if mode.restarts {
             ApplyMode { batch_size: 1, ..mode }
         } else {

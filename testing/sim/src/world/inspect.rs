@@ -54,7 +54,8 @@ impl World {
                 )
             })
             .collect();
-        // A node that became leader and crashed between two polls is still reported by its followers.
+        // Also count a machine as the leader if any node reports it as the leader. This detects a node that became the
+        // leader and crashed between two polls.
         let is_leader = |machine: &Machine| {
             statuses.iter().any(|(other, status, is_leader, _)| {
                 let follows = status.leader.as_ref().is_some_and(|leader| leader.name == machine.name);
@@ -102,7 +103,8 @@ impl World {
         observed.leader_polls_left > 0
     }
 
-    /// Marks a machine's database as suspect if it was just replaced and may have come from a suspect leader.
+    /// Marks a machine's database as suspect (possibly corrupt or diverged) if it was just replaced and may have come
+    /// from a leader with a suspect database. `sources` lists the current and recent leaders.
     fn track_corruption_spread(&self, machine: &Machine, status: &NodeStatus, sources: &[MachineId]) {
         let generation = corruption::active_generation(status).map(|generation| (status.peer.id, generation));
         let mut all = self.observed.lock();
@@ -129,8 +131,8 @@ impl World {
         }
     }
 
-    /// Resolves a consistency check in which no hash has a majority, by resyncing the suspect nodes. A real operator
-    /// would identify those nodes by comparing them with a backup.
+    /// Resolves a consistency check in which no hash has a majority, by resyncing the nodes that may be affected by
+    /// injected corruption or divergence. A real operator would identify those nodes by comparing them with a backup.
     pub(super) fn resolve_hash_tie(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?.node)));
         let running: Vec<_> = running.collect();
@@ -141,7 +143,7 @@ impl World {
         if !running.iter().any(|(_, node)| is_tie(&node.status())) {
             return;
         }
-        // If no node has correct data, keep the leader's.
+        // If no node has correct data, keep the leader's data and resync all other nodes.
         let has_healthy = running.iter().any(|(machine, _)| !machine.is_suspect());
         for (machine, node) in &running {
             let needs_resync = if has_healthy {

@@ -32,7 +32,8 @@ fn make_upload(chunks: Vec<Result<Bytes, TruncatedBody>>) -> ObjectUpload<'stati
     }
 }
 
-/// Opens `server` through the Google Cloud Storage API, with the backup name `db/main.sqlite`.
+/// Returns a destination that accesses `server` through the Google Cloud Storage API, with the backup name
+/// `db/main.sqlite`.
 fn open_google_destination(server: &TestBucket, timeout: Duration) -> Destination {
     let key = tempfile::NamedTempFile::new().unwrap();
     let account = r#"{"client_email": "", "private_key": "", "disable_oauth": true}"#;

@@ -86,7 +86,7 @@ fn bucket_clock_overrides_timestamps_in_names() {
         select_expired_backup_days(&found, None, Some(1), ClockSource::Bucket),
         [1]
     );
-    // The leader's clock is currently ahead.
+    // The leader's clock is ahead, so the name of the latest backup contains a future date.
     let found = [make_backup(1, 1), make_backup(2, 2), make_backup(30, 3)];
     assert_eq!(
         select_expired_backup_days(&found, None, Some(1), ClockSource::Bucket),
@@ -96,7 +96,7 @@ fn bucket_clock_overrides_timestamps_in_names() {
 
 #[test]
 fn clock_jump_does_not_expire_backups_in_a_directory() {
-    // The clock is currently ahead, so all other backups appear old.
+    // The machine's clock was ahead when it wrote the latest backup, so all other backups appear old.
     let found = [make_backup(1, 1), make_backup(2, 2), make_backup(30, 400)];
     assert_eq!(
         select_expired_backup_days(&found, None, Some(7), ClockSource::Machine),

@@ -232,7 +232,8 @@ struct Incarnation {
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// A coordinator picks a voter set and reserves itself. `others` is a bit mask of the candidate nodes.
+    /// Node `node` picks a voter set and reserves itself as its coordinator. `others` is a bit mask of the candidate
+    /// nodes, of which only the nodes with a larger incarnation are included.
     Propose { node: usize, others: u8 },
     /// The coordinator requests a reservation from node `of`, or from all voters if `of` is 4.
     RequestReservation { node: usize, of: usize },
@@ -240,7 +241,8 @@ enum Step {
     BeginInitialize { node: usize },
     /// The coordinator finishes initializing the cluster.
     FinishInitialize { node: usize },
-    /// Replication from a member reaches node `to`, which becomes a member too if it is a voter of that cluster.
+    /// Node `node` replicates its cluster's log to node `to`, which becomes a member too if it is a voter of that
+    /// cluster.
     Replicate { node: usize, to: usize },
     /// The process restarts with only its durable state.
     Restart { node: usize },

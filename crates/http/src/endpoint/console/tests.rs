@@ -11,8 +11,8 @@ use crate::tests::TestServer;
 /// Size budget for all compressed files, so that the console loads over a slow connection.
 const COMPRESSED_BYTES_MAX: usize = 250 * 1024;
 
-/// Size budget for the compressed files of the initial page load, which excludes the SQL editor because the editor is
-/// loaded on demand.
+/// Size budget for the compressed files that the browser fetches when it first opens the console. The SQL editor is
+/// excluded because it is loaded on demand.
 const INITIAL_LOAD_BYTES_MAX: usize = 70 * 1024;
 
 #[tokio::test]

@@ -17,7 +17,8 @@ fn dispatch_future_is_at_most_1024_bytes() {
         size_of::<Output>()
     }
 
-    // The future is copied at least once per request, so rarely used data should be boxed.
+    // The future that `dispatch` returns is copied at least once per request. If this assertion fails, box the rarely
+    // used data to make the future smaller.
     let future_bytes = return_type_bytes(dispatch);
     assert!(future_bytes <= 1024, "the request future is {future_bytes} bytes");
 }
@@ -406,7 +407,8 @@ async fn authenticated_console_requests_get_no_www_authenticate_header() {
     let (console, authorization) = (("x-quorlite-console", "1"), ("authorization", ada.as_str()));
     for (headers, challenge) in [
         (&[console, authorization][..], None),
-        // The browser needs the challenge before it sends its saved credentials.
+        // These requests must receive the `WWW-Authenticate` challenge, because a browser sends its saved credentials
+        // only after it has been challenged.
         (&[console][..], basic_challenge),
         (&[authorization][..], basic_challenge),
     ] {

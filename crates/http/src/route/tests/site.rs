@@ -204,7 +204,7 @@ fn allow_origin_header_echoes_an_allowed_origin() {
         Some("http://b.example")
     );
     assert_eq!(allowed_origin(several, "http://c.example"), None);
-    // A single configured origin is always returned, as in rqlite.
+    // If only one origin is configured, it is returned regardless of the request's origin, as in rqlite.
     assert_eq!(
         allowed_origin("http://a.example", "http://b.example").as_deref(),
         Some("http://a.example")

@@ -27,8 +27,8 @@ use crate::sql;
 #[cfg(test)]
 mod tests;
 
-/// The text between the target table's name and the process ID in a staging table's name, e.g. `pets: unfinished import
-/// 4711`.
+/// The text that separates the target table's name from the shell's process ID in the name of a staging table. For
+/// example, an import into `pets` uses a staging table such as `pets: unfinished import 4711`.
 const STAGING_TABLE_INFIX: &str = ": unfinished import ";
 /// Approximate size of each request when a large file is imported through a staging table. Other clients' writes can
 /// run between these requests.
@@ -83,7 +83,7 @@ pub fn fetch_staging_tables(session: &Session) -> Result<Vec<String>, ClientErro
     Ok(found.into_iter().flatten().collect())
 }
 
-/// Returns the cleanup hint for a table from [`fetch_staging_tables`].
+/// Returns a message that explains how to drop `staging_table`, one of the tables returned by [`fetch_staging_tables`].
 pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
     let name = sql::quote_identifier(staging_table);
     format!("An interrupted import left a staging table. If the import is no longer running: DROP TABLE {name};")
@@ -102,7 +102,8 @@ fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<(String,
         .collect())
 }
 
-/// Prints the row count, the inferred columns, and any hints about their types.
+/// Prints the row count and the inferred columns. If `is_new` is true (the import creates the table), also explains why
+/// any column that looks numeric is stored as TEXT.
 fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
     let what = if is_new { "new table" } else { "existing table" };
     let columns: Vec<String> = plan.columns.iter().map(|column| column.definition()).collect();
@@ -181,7 +182,7 @@ impl Import<'_> {
     /// Sends `batch`. `rows_before` is the number of rows in the file that precede the batch.
     ///
     /// If a multi-row INSERT fails, the batch is resent with that statement split into single-row INSERTs, to find the
-    /// line that caused the error. Resending is safe, because the first attempt was rolled back.
+    /// line of the file that caused the error. Resending is safe, because the first attempt was rolled back.
     fn send_batch(
         &self,
         session: &Session,
@@ -263,7 +264,7 @@ impl ResultSink for FirstErrorSink {
     }
 }
 
-/// The target of an import.
+/// The table that a batch inserts into: either the user's table or a staging table.
 struct TargetTable<'a> {
     name: &'a str,
     plan: &'a ImportPlan,
@@ -351,7 +352,8 @@ impl InsertBuilder {
             if at > 0 {
                 self.text.push(',');
             }
-            // A JSON Lines row only has the columns that were known when it was read.
+            // A row from a JSON Lines file has cells only for the columns that had been seen when the row was read. The
+            // remaining columns are NULL.
             match cells.get(at).unwrap_or(&CellValue::Null) {
                 CellValue::Text(text) if plan.is_null(column, text) => self.text.push_str("NULL"),
                 CellValue::Text(text) if !column.is_text() => self.text.push_str(text),
@@ -392,7 +394,7 @@ const EXACT_INTEGER_IN_REAL_MAX: u64 = 1 << 53;
 /// The narrowest type that fits all cells of a column. The variants are ordered from narrowest to widest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ColumnType {
-    /// Only NULL values.
+    /// The column contains no values other than NULL and missing-value markers such as `NA`.
     Empty,
     Integer,
     Real,
@@ -406,8 +408,8 @@ struct Column {
     kind: ColumnType,
     /// Whether any cell is one of [`MISSING_VALUE_MARKERS`].
     has_missing_marker: bool,
-    /// The first number whose text would change if SQLite stored it as a number, e.g. `9.50`, which reads back as
-    /// `9.5`. A column that contains such a number is stored as TEXT.
+    /// The first number that would be altered if SQLite stored it as a number, e.g. `9.50` in a CSV file, which reads
+    /// back as `9.5`. A column that contains such a number is stored as TEXT.
     first_inexact_number: Option<String>,
     /// The first integer that would lose precision in a REAL column.
     first_long_integer: Option<String>,
@@ -477,7 +479,7 @@ impl Column {
         changed.filter(|_| self.kind != ColumnType::Text).map(String::as_str)
     }
 
-    /// Explains why a column that looks numeric is stored as TEXT.
+    /// If the column looks numeric but is stored as TEXT, returns a message that explains why.
     fn type_hint(&self) -> Option<String> {
         let text = self.example_of_altered_number()?;
         let number = text.parse::<f64>().unwrap_or_default();
@@ -515,16 +517,16 @@ impl Column {
 #[derive(Debug)]
 struct ImportPlan {
     columns: Vec<Column>,
-    /// Number of rows after the header.
+    /// Number of data rows in the file, excluding any header.
     rows: u64,
-    /// Approximate size of the rows as JSON.
+    /// Approximate size in bytes of all rows when encoded in a request.
     bytes: u64,
     /// A string that means NULL in every column.
     null: Option<String>,
 }
 
 impl ImportPlan {
-    /// Returns whether `text` means NULL in `column`.
+    /// Returns whether a cell of `column` that contains `text` is imported as NULL.
     fn is_null(&self, column: &Column, text: &str) -> bool {
         self.null.as_deref() == Some(text) || column.is_missing_value(text)
     }
@@ -542,7 +544,7 @@ impl ImportPlan {
                 columns.resize(cells.len(), Column::new(""));
             }
             for (column, cell) in columns.iter_mut().zip(&cells) {
-                // Add three bytes for the comma and the quotes.
+                // Estimate the cell's size in the request. The extra three bytes are for a comma and two quotes.
                 bytes += cell.to_text("NULL").len() as u64 + 3;
                 let is_null = matches!(cell, CellValue::Text(text) if Some(text.as_ref()) == source.null.as_deref());
                 if !is_null {
@@ -555,7 +557,7 @@ impl ImportPlan {
             let found = declared
                 .iter()
                 .find(|(declared, _)| declared.eq_ignore_ascii_case(&name));
-            // These are SQLite's rules for TEXT affinity.
+            // Apply SQLite's rules for determining whether a declared column type has TEXT affinity.
             let is_text = found.is_some_and(|(_, kind)| {
                 let kind = kind.to_uppercase();
                 !kind.contains("INT") && ["CHAR", "CLOB", "TEXT"].iter().any(|word| kind.contains(word))
@@ -597,9 +599,9 @@ impl ImportPlan {
         (CELLS_PER_INSERT_MAX / self.columns.len().max(1)).max(1)
     }
 
-    /// Maps a statement in a resent batch back to its rows. Returns the index, within the batch, of the first row of
-    /// the INSERT with index `statement`. `chunk` is the index of the multi-row INSERT that was split into single-row
-    /// statements.
+    /// Returns the index, within a resent batch, of the first row inserted by the INSERT statement with index
+    /// `statement`. `chunk` is the index of the multi-row INSERT that was split into single-row statements when the
+    /// batch was resent.
     fn first_row_of_statement(&self, statement: usize, chunk: usize) -> u64 {
         let rows_per_chunk = self.rows_per_statement();
         let row = if statement < chunk {
@@ -639,7 +641,7 @@ fn text_round_trips(text: &str) -> bool {
         && exponent.parse::<i32>().ok() == written_exponent.parse().ok()
 }
 
-/// Returns whether SQLite preserves all significant digits of the number `text`.
+/// Returns whether all significant digits of the number `text` are preserved when SQLite stores it as INTEGER or REAL.
 fn value_round_trips(text: &str) -> bool {
     let Ok(number) = text.parse::<f64>() else { return false };
     text.parse::<i64>().is_ok() || significant_digits(text) == significant_digits(&number.to_string())

@@ -93,11 +93,13 @@ impl RowReader {
         Ok(Some(header.iter().map(str::to_owned).collect()))
     }
 
-    /// Returns the next row's cells in the order of `columns`. New keys in a JSON Lines row are appended to `columns`.
+    /// Returns the next row's cells in the order of `columns`, or `None` at the end of the file. If a JSON Lines row
+    /// has keys that are not in `columns` yet, they are appended to `columns`.
     ///
     /// # Errors
     ///
-    /// [`ClientError::Usage`] with the number of the malformed line.
+    /// Fails if the file cannot be read. For a malformed row, returns [`ClientError::Usage`] with the line number in
+    /// its message.
     pub fn next_row(&mut self, columns: &mut Vec<String>) -> Result<Option<Vec<CellValue<'_>>>, ClientError> {
         match &mut self.reader {
             Reader::Delimited(reader, record) => {
@@ -139,11 +141,12 @@ impl RowReader {
         Ok(())
     }
 
-    /// Returns the number of the line on which the next row starts. For CSV and TSV, this consumes the row.
+    /// Returns the number of the line on which the next row starts. For CSV and TSV, this consumes the row. For JSON
+    /// Lines, the result is the number of the next unread line, even if that line is blank.
     pub fn next_row_line_number(&mut self) -> u64 {
         match &mut self.reader {
             Reader::Delimited(reader, record) => {
-                // The reader's current position may be on a blank line, so read the record to get its real position.
+                // Blank lines may precede the next record, so read the record to find the line on which it starts.
                 let _ = reader.read_record(record);
                 self.line + record.position().map_or(0, csv::Position::line)
             }
@@ -229,9 +232,10 @@ const SEPARATORS: [u8; 3] = [b',', b'\t', b';'];
 
 /// The dialect of a CSV or TSV file.
 ///
-/// A `.tsv` file is separated by tabs, and [`uses_quoting`] detects whether the file quotes its cells. Any other file
-/// may always quote its cells. Its separator is taken from a first line such as `sep=;`. Without that line, the
-/// separator is the character (comma, tab or semicolon) that splits every line into the same number of cells.
+/// A `.tsv` file is separated by tabs, and [`uses_quoting`] detects whether the file quotes its cells. In any other
+/// file, quotes around a cell are always treated as CSV quoting, and the separator is taken from a first line such as
+/// `sep=;`. Without that line, the separator is the character (comma, tab or semicolon) that splits every sampled line
+/// into the same number of cells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Dialect {
     separator: u8,
@@ -288,8 +292,8 @@ fn parse_declared_separator(sample: &[u8]) -> Option<(u8, usize)> {
     }
 }
 
-/// Returns the separator that has the highest [`score_separator`] score for `sample`, or a comma if no separator
-/// scores. Fails if the two best separators have the same score.
+/// Returns the separator that has the highest [`score_separator`] score for `sample`, or a comma if no separator has a
+/// positive score. Fails if the two best separators have the same positive score.
 fn detect_separator(sample: &[u8], is_whole_file: bool) -> io::Result<u8> {
     let mut ranked = SEPARATORS.map(|separator| {
         (
@@ -324,7 +328,7 @@ fn score_separator(sample: &[u8], separator: u8, is_whole_file: bool) -> Option<
         ));
     }
     if !is_whole_file {
-        // The sample probably ends in the middle of a line.
+        // The sample probably ends in the middle of a line, so ignore its last line.
         lines.pop();
     }
     let width = lines.first()?.0;
@@ -349,7 +353,8 @@ enum QuoteState {
 /// `"Heroes"`. Quotes are treated as data in any of these cases:
 ///
 /// - A quoted cell is never closed, or text follows its closing quote.
-/// - A cell is quoted although nothing in it needs quoting, and the header is not quoted.
+/// - A non-empty cell is quoted although it contains no tab, line break, comma, space or quote, and the header is not
+///   quoted.
 /// - A quoted cell spans lines although every line has the same number of tabs.
 fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
     let mut state = QuoteState::Start;

@@ -36,7 +36,8 @@ fn second_run_adds_hosts_and_keeps_the_ca_and_keys() {
     }
 }
 
-/// Returns a certificate's DER-encoded serial number, which is the first signed field after the version.
+/// Returns the bytes of a certificate's serial number. In the DER encoding, the serial number directly follows the
+/// version field.
 fn read_serial_number(path: &Path) -> Vec<u8> {
     const DER_VERSION_AND_INTEGER_TAG: &[u8] = &[0xa0, 3, 2, 1, 2, 2];
     let der = CertificateDer::from_pem_file(path).unwrap();

@@ -45,7 +45,8 @@ impl NameServer {
         self.set_records(name, RECORD_TYPE_A, addresses.iter().map(data).collect());
     }
 
-    /// Sets one SRV record for each port on `host`, plus one for a host that does not resolve.
+    /// Sets the SRV records of `name`: one record that points to `host` for each port in `ports`, and one record that
+    /// points to a host name that does not resolve.
     pub fn set_srv_records(&self, name: &str, host: &str, ports: &[u16]) {
         let data = |(host, port): (&str, u16)| {
             let (priority, weight) = ([0, 10], [0, 5]);
@@ -73,7 +74,8 @@ fn encode_name(name: &str) -> Vec<u8> {
     labels.chain([0]).collect()
 }
 
-/// Builds a DNS response: header, question, and records that point to the name in the question (RFC 1035, section 4).
+/// Builds the response to the DNS query `query`. It consists of a header, a copy of the question, and the matching
+/// records. Each record specifies its name as a compression pointer to the name in the question (RFC 1035, section 4).
 fn build_response(query: &[u8], records: &Records) -> Vec<u8> {
     const HEADER_BYTES: usize = 12;
     let mut labels = Vec::new();

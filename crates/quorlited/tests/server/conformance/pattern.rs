@@ -88,7 +88,8 @@ enum Token<'a> {
     Placeholder(&'a str),
 }
 
-/// Splits `text` into literals and placeholders. A placeholder contains no spaces, so `a < b and c > d` is a literal.
+/// Splits `text` into literals and placeholders. A placeholder cannot contain spaces, so `a < b and c > d` is a
+/// literal.
 fn tokenize(text: &str) -> Vec<Token<'_>> {
     let mut found = Vec::new();
     let mut rest = text;
@@ -176,7 +177,7 @@ fn matches_parts(parts: &[Part], text: &[u8]) -> bool {
 }
 
 impl Wildcard {
-    /// Returns the length of the longest prefix of `text` that could belong to this wildcard.
+    /// Returns an upper bound on the number of bytes at the start of `text` that this wildcard can match.
     fn longest_prefix(self, text: &[u8]) -> usize {
         let is_allowed = |byte: &u8| match self {
             Self::Int => byte.is_ascii_digit() || *byte == b'-',

@@ -45,7 +45,8 @@ pub struct TestCase {
     pub title: String,
     /// The scenario that the case is restricted to. `None` means every scenario that has a leader.
     pub only: Option<Scenario>,
-    /// Whether the case first waits until the node under test has applied everything that the leader has (`@applied`).
+    /// Whether the case first waits until the node under test has caught up with the leader's applied index. The
+    /// `@applied` directive enables this wait.
     pub waits_for_apply: bool,
     /// The requests and their expected responses, in order.
     pub exchanges: Vec<Exchange>,
@@ -68,9 +69,10 @@ pub enum Scenario {
 /// A request and its expected response.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Exchange {
-    /// The method, as on the request line.
+    /// The HTTP method, e.g. `POST`.
     pub method: String,
-    /// The path and query string, exactly as they are sent.
+    /// The path and query string. Placeholders are substituted before the request is sent, but nothing is escaped or
+    /// normalized.
     pub target: String,
     /// Name and value of each header.
     pub headers: Vec<(String, String)>,
@@ -85,7 +87,8 @@ pub struct Exchange {
 pub struct ExpectedResponse {
     /// The status code.
     pub status: u16,
-    /// Header names and value patterns. `None` means that the header must be absent.
+    /// The name of each checked header, and the pattern that its value must match. A pattern of `None` means that the
+    /// header must be absent.
     pub headers: Vec<(String, Option<String>)>,
     /// The pattern for the complete body.
     pub body: String,
@@ -241,8 +244,8 @@ fn split_exchanges<'a>(lines: &[(usize, &'a str)]) -> Vec<Vec<&'a str>> {
     found
 }
 
-/// Returns the leading lines that start with `mark`, with the mark removed, and the remaining lines as a body without
-/// trailing blank lines.
+/// Splits `lines` into two parts. The first contains the leading lines that start with the prefix `mark`, with that
+/// prefix removed. The second is the body: the remaining lines joined with newlines, without trailing blank lines.
 fn split_head_and_body<'a>(lines: &[&'a str], mark: &str) -> (Vec<&'a str>, String) {
     let marked = lines.iter().take_while(|line| line.starts_with(mark)).count();
     let head = lines[..marked]

@@ -1,4 +1,5 @@
-//! Tests intact databases from other applications that use unavailable features or violate their current schema.
+//! Tests the handling of databases created by other applications. Such a database can be intact even though it needs
+//! unavailable collations or tokenizers, or contains rows that violate its current schema.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -53,7 +54,8 @@ fn snapshot_limits() -> SnapshotLimits {
     }
 }
 
-/// Returns a data directory into which the foreign database has been loaded.
+/// Returns a temporary data directory and its generation store, after loading the database from
+/// [`create_foreign_database`] into it.
 fn load_foreign_database() -> (tempfile::TempDir, GenerationStore) {
     let dir = tempfile::tempdir().unwrap();
     let mut generations = GenerationStore::open(dir.path()).unwrap();

@@ -67,8 +67,9 @@ fn any_argument() -> impl Strategy<Value = (&'static str, Value)> {
     ]
 }
 
-/// Compares the results as bytes, because text may be invalid UTF-8. Also checks that the call does not change the
-/// types of its arguments.
+/// Asserts that Quorlite's version of the function `name` and SQLite's built-in version return the same result for
+/// `arguments`. The results are compared as bytes, because text may be invalid UTF-8. The types of the arguments after
+/// the call are compared too.
 fn assert_matches_sqlite(name: &str, arguments: &[(&'static str, Value)]) {
     let (overridden, built_in) = open_overridden_and_plain_connections();
     let columns: Vec<String> = (1..=arguments.len()).map(|number| format!("a{number}")).collect();

@@ -65,9 +65,10 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO account(id, balance) VALUES('text', 1)",
 ];
 
-/// Additional templates, which are used only in transactions that do not query change counters. Some of these
-/// statements write to virtual tables, which modify their shadow tables. The number of those changes depends on
-/// savepoints, so the counters would differ from plain SQLite's.
+/// Additional templates, which are used only in transactions that do not call `changes()` or `total_changes()`. Some of
+/// these statements write to virtual tables, which in turn modify their shadow tables. The number of shadow table
+/// changes depends on when savepoints are created, so the two functions would return different values than on plain
+/// SQLite.
 const EXTRA_STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO words(word) VALUES('w# w#')",
     "INSERT INTO words(words) VALUES('optimize')",
@@ -127,7 +128,8 @@ fn replay_on_plain_sqlite(
     clock_us: i64,
     fork_result: &ForkStatementResult,
 ) -> String {
-    // Plain SQLite would generate a different random number, so substitute the fork's.
+    // Plain SQLite would generate a different random number, so replace `random()` with the value that the fork
+    // returned.
     let random_value = format_result(fork_result);
     let random_value = match fork_result.error_code {
         Some(_) => "0",
@@ -138,8 +140,9 @@ fn replay_on_plain_sqlite(
     })
 }
 
-/// Returns whether the fork's result matches plain SQLite's. Counters are ignored for statements other than DML,
-/// because they are left over from an earlier statement.
+/// Returns whether the fork's result matches `expected`, the result from plain SQLite. The last insert rowid and the
+/// number of affected rows are compared only for INSERT, UPDATE and DELETE, because for other statements they are left
+/// over from an earlier statement.
 fn results_match(sql: &str, fork_result: &ForkStatementResult, expected: &str) -> bool {
     let fork_result = format_result(fork_result);
     let is_write = ["INSERT", "UPDATE", "DELETE"].iter().any(|word| sql.starts_with(word));

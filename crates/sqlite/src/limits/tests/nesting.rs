@@ -13,7 +13,8 @@ fn nest_sql(open: &str, middle: &str, close: &str, times: usize) -> String {
     format!("{}{middle}{}", open.repeat(times), close.repeat(times))
 }
 
-/// Searches for approximately the largest statement from `build` that is still accepted.
+/// Returns nearly the largest statement that `check_statement_size` accepts, using a binary search over the size
+/// argument of `build`.
 fn find_longest_accepted_statement(build: impl Fn(usize) -> String) -> String {
     let (mut accepted, mut rejected) = (1, 500);
     while rejected - accepted > 5 {
@@ -39,7 +40,8 @@ fn build_cte_chain(count: usize) -> String {
     )
 }
 
-/// Creates the longest accepted chain of views and reads the last view. Returns that view's name.
+/// Creates the longest chain of nested views that the limit accepts, and prepares a query on the outermost view.
+/// Returns that view's name.
 fn create_and_read_view_chain(connection: &Connection, name: &str, view: impl Fn(&str) -> String) -> String {
     let create = |number: u64| {
         let below = if number == 0 {
@@ -103,7 +105,8 @@ fn deepest_statements_fit_in_half_the_stack() {
         ];
         for sql in statements {
             check_statement_size(&sql).unwrap();
-            // SQLite rejects some of these, but only after recursing to its limit.
+            // SQLite rejects some of these statements, but only after recursing to its own depth limit, so they still
+            // test the stack size.
             if let Ok(mut statement) = connection.prepare(&sql) {
                 let _ = statement.query([]).unwrap().next();
             }

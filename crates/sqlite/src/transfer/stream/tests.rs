@@ -218,7 +218,8 @@ fn spilled_stream_resumes_at_same_offset_and_releases_snapshot() {
         database.read_chunk(&mut prefix).unwrap();
         database.spill(fixture.dir.path()).unwrap();
         assert!(!database.is_pinned());
-        // The stream must survive the snapshot's maximum age, further writes and a checkpoint.
+        // The spilled stream must remain readable after the snapshot's maximum age has passed, and after further writes
+        // and a checkpoint.
         fixture.millis.store(600_000, Ordering::Relaxed);
         fixture.commit_batch(2, 500);
         assert!(!fixture.try_checkpoint_and_report_busy());

@@ -1,4 +1,4 @@
-//! Tests stripped streams by opening them with plain SQLite.
+//! Tests database streams that omit Quorlite's internal tables, by opening the streamed files with plain SQLite.
 
 use std::fs;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ struct Fixture {
     writer: Connection,
 }
 
-/// SQL that creates every kind of table, planner statistics and free pages.
+/// SQL that creates a rowid table, a WITHOUT ROWID table, a virtual table, planner statistics and free pages.
 const SETUP_SQL: &str = "
     CREATE TABLE t(id INTEGER PRIMARY KEY, a, b TEXT); CREATE INDEX t_a ON t(a, b);
     CREATE TABLE w(k TEXT PRIMARY KEY, v) WITHOUT ROWID; CREATE VIRTUAL TABLE f USING fts5(x);
@@ -30,7 +30,7 @@ const SETUP_SQL: &str = "
     ANALYZE";
 
 impl Fixture {
-    /// Runs `pragmas` on the empty database before creating any tables.
+    /// Creates a populated database. `pragmas` is run first, while the database is still empty.
     fn new(pragmas: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();

@@ -1,7 +1,7 @@
 //! Reads the frames of a change log segment in fixed-size chunks, so that memory use does not depend on the frame size.
 //!
-//! A frame consists of the length of an encoded [`ChangeGroup`], the group itself, and the low half of its XXH3 hash.
-//! The length and the hash are 32-bit little-endian integers.
+//! A frame consists of the length of an encoded [`ChangeGroup`], the group itself, and the low 32 bits of the group's
+//! XXH3 hash. The length and the hash are 32-bit little-endian integers.
 
 use std::fs::File;
 use std::io;
@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::Xxh3;
 /// Size of each read from the file.
 const READ_BYTES: u64 = 32 * 1024;
 
-/// Size of a frame's length and hash fields.
+/// Combined size of a frame's length and hash fields.
 const FRAME_OVERHEAD_BYTES: usize = 8;
 
 /// Reads frames from a byte range of a file. Its [`Buf`] implementation exposes the unconsumed part of that range.

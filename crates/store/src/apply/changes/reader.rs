@@ -122,12 +122,12 @@ impl ChangeReader {
 
     /// Returns the next item, or `None` if the reader has caught up. May block on disk I/O.
     ///
-    /// Resizes `memory` to cover the decoded changes and the output of `selection`.
+    /// Resizes the `memory` reservation to cover the decoded changes plus [`ChangeSelection::output_bytes`].
     ///
     /// # Errors
     ///
-    /// An I/O error, or [`ErrorKind::OutOfMemory`] if the node's read memory is exhausted. The next call retries the
-    /// same changes.
+    /// Returns an I/O error, or [`ErrorKind::OutOfMemory`] if the node's memory budget for reads is exhausted. The next
+    /// call retries the same changes.
     pub fn read_next(
         &mut self,
         selection: &impl ChangeSelection,
@@ -218,7 +218,8 @@ impl ChangeReader {
     }
 }
 
-/// Decodes the changes of `group`, and resizes `memory` to cover them and the output of `selection`.
+/// Decodes the changes of `group` from `bytes`, and resizes the `memory` reservation to cover the decoded changes plus
+/// [`ChangeSelection::output_bytes`].
 fn decode_changes(
     group: &mut ChangeGroup,
     bytes: &mut GroupBytes<'_>,

@@ -36,7 +36,8 @@ pub(crate) struct ChangesChunk {
     pub bytes: Bytes,
 }
 
-/// Returns the change log directory, which is a sibling of the `databases` directory.
+/// Returns the path of the change log directory. It is a sibling of `databases`, the directory that contains the node's
+/// databases.
 pub(crate) fn changes_dir(databases: &Path) -> PathBuf {
     databases.with_file_name(CHANGES_DIR)
 }
@@ -89,7 +90,8 @@ impl OutgoingChanges {
         }
     }
 
-    /// Reads the next chunk of at most `bytes_max` bytes, or returns `None` at the end. Unreadable data is omitted.
+    /// Reads the next chunk of at most `bytes_max` bytes, or returns `None` after the last segment. Data that cannot be
+    /// read is skipped.
     pub(crate) fn next_chunk(&mut self, bytes_max: usize) -> Option<ChangesChunk> {
         loop {
             if let Some((file, after, offset)) = &mut self.open {
@@ -118,7 +120,8 @@ impl OutgoingChanges {
     }
 }
 
-/// Stores received segments next to the received database until that database becomes current.
+/// Writes the segments that arrive with a snapshot to the directory of the received database. The segments stay there
+/// until that database replaces the node's current database.
 pub(crate) struct IncomingChanges {
     /// The directory of the received database.
     dir: PathBuf,

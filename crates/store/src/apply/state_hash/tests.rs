@@ -1,4 +1,4 @@
-//! Tests that hashes are bounded per kind, and unique per kind and index.
+//! Tests that only a limited number of hashes of each kind are kept, and at most one hash per kind and index.
 
 use super::{EFFECT_HASHES_MAX, HashKind, StateHash, StateHashes, VERIFICATIONS_MAX};
 

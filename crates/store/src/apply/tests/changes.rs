@@ -138,7 +138,8 @@ fn restart_keeps_changes_up_to_the_applied_index() {
     let (log, _writer) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 4, std::sync::Arc::default());
     assert_eq!(log.last_index(), 4);
     assert_eq!(std::fs::read(&file).unwrap(), original);
-    // Simulate a crash that loses the last changes but not their transaction.
+    // Simulate a crash after which the last transaction is in the database but its changes are missing from the change
+    // log.
     std::fs::write(&file, &original).unwrap();
     fixture.reopen();
     fixture.apply(&[make_insert_entry(6, 1)]);

@@ -42,7 +42,8 @@ fn entry_timestamps_follow_the_leader_clock() {
     assert_eq!(time_of(start - second), start + 1);
     assert_eq!(time_of(start + 1), start + 2);
     assert_eq!(time_of(start + 5), start + 5);
-    // After a leader whose clock was a year ahead, time goes back instead of being stuck for a year.
+    // A leader's clock was a year ahead. The next leader's timestamps move the database clock back, so that it is not
+    // stuck in the future for a year.
     let year = 365 * 24 * 3600 * second;
     assert_eq!(time_of(start + year), start + year);
     assert_eq!(time_of(start + second), start + second);
@@ -139,7 +140,7 @@ fn foreign_key_enforcement_follows_cluster_settings_not_node_flag() {
         .map(|reply| reply.index)
         .collect();
     assert_eq!(rejected, [3, 7]);
-    // The stored setting survives a restart, even though this node's flag is off.
+    // The stored setting survives a restart, even though this node's own `foreign_keys` option is off.
     fixture.reopen();
     let replies = fixture.applier().apply(&[orphan(8)]).unwrap();
     assert!(first_statement_error(&replies[0]).is_some());

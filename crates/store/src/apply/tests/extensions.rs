@@ -1,4 +1,4 @@
-//! Tests that each entry runs with the extensions enabled by the entries before it (D3).
+//! Tests that each entry runs with the extensions enabled by the entries before it (invariant D3).
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;

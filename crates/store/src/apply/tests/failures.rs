@@ -1,4 +1,5 @@
-//! Tests that disk failures and power loss never lose data or produce a reply for a write that did not happen.
+//! Tests that disk failures and power loss never cause data loss, and never produce a successful reply for a write that
+//! was not applied.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -317,7 +318,8 @@ fn failed_checkpoint_fsync_is_fatal() {
         let error = faulty.apply(&entries).unwrap_err();
         assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
         faulty.disk.clear_failure();
-        // SQLite alone would retry the fsync, which would falsely report success.
+        // The failure must be permanent. Plain SQLite would retry the fsync, and the retry could falsely report
+        // success.
         let error = faulty.fixture().applier().advance_checkpoint().unwrap_err();
         assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
     }

@@ -248,7 +248,7 @@ fn key_survives_tens_of_thousands_of_other_keys() {
 #[test]
 fn size_limit_evicts_replies_before_keys() {
     let mut fixture = fixture_with_table();
-    // A quarter of the size limit is for replies, and the rest fits 75 keys.
+    // A quarter of the size limit is reserved for replies. The remaining 7,500 bytes are enough for 75 keys.
     let size_limited = |key: u64| ClientKey {
         bytes_max: 10_000,
         ..client_key(&key.to_string())

@@ -61,7 +61,8 @@ fn corrupt_file_keeps_the_node_in_quarantine() {
             "{reason}"
         );
     }
-    // Once the file is rewritten, it applies to a single generation again.
+    // A corrupt quarantine file applies to every generation. Once the file is rewritten, it applies only to the
+    // generation that it names.
     Quarantine::open(dir.path(), 3).unwrap().persist(3);
     assert!(Quarantine::open(dir.path(), 3).unwrap().is_active());
     assert!(!Quarantine::open(dir.path(), 4).unwrap().is_active());

@@ -1,4 +1,4 @@
-//! Tests when available extensions become enabled.
+//! Tests the rules that determine when the cluster enables the SQLite extensions that its nodes were started with.
 
 use super::*;
 

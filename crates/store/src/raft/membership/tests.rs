@@ -1,4 +1,4 @@
-//! Tests for choosing which unreachable member to reap.
+//! Tests for choosing which unreachable member to remove automatically (reap).
 
 use super::*;
 

@@ -21,7 +21,7 @@ use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{Proposal, RaftEntry, TypeConfig, Vote, log_id};
 
-/// Returns an append request with one entry at `index`, whose size is about `bytes`.
+/// Returns an append request with one entry at `index`. The entry is about `bytes` bytes long.
 fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
     let write = WriteRequest {
         statements: vec![Statement::new("x".repeat(bytes))],

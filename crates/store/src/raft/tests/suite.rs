@@ -34,8 +34,8 @@ impl DatabaseSync for NoopSync {
     }
 }
 
-/// A state machine wrapper that fills index gaps with blank entries. openraft's suite skips indexes, which apply would
-/// reject.
+/// A state machine wrapper that fills index gaps with blank entries. openraft's suite skips indexes, which the real
+/// state machine would reject.
 struct GapFillingStateMachine(StateMachine);
 
 impl RaftStateMachine<TypeConfig> for GapFillingStateMachine {

@@ -117,7 +117,8 @@ fn only_voter_can_be_moved_and_renamed() {
 
 #[test]
 fn non_member_identity_is_also_bound_to_its_address() {
-    // The node may already have committed to bootstrapping a cluster with this identity.
+    // The identity is bound to its address even before the node is a member, because the node may already have agreed
+    // to bootstrap a cluster with this identity.
     let first = make_identity(1, "old", None);
     assert_eq!(
         decide_identity_for(&first, None, "n1", "old"),

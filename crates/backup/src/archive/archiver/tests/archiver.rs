@@ -58,7 +58,8 @@ impl Fixture {
     fn create_archiver(&self) -> Archiver {
         let config = AutoBackup::read(self.config.path()).unwrap();
         let archiver = Archiver::new(&config, self.node.node.clone(), self.node.service.clone()).unwrap();
-        // Creating an uploader initializes the status that the archiver also reports to.
+        // The uploader is created only for its side effect: it initializes the shared backup status, which the archiver
+        // also updates.
         drop(Uploader::new(config, self.node.service.clone()));
         archiver
     }
@@ -107,7 +108,7 @@ impl Fixture {
         assert_eq!(last.content_hash().unwrap(), self.content_hash().await);
     }
 
-    /// Lists the archived writes from `since_us` on.
+    /// Lists the archived writes from the time `since_us` through the target `until`.
     async fn list_entries(&self, since_us: i64, until: RecoveryTarget) -> Vec<ListedEntry> {
         let recovery = Recovery::open(self.config.path(), None).await.unwrap();
         let mut lines = Vec::new();
@@ -328,7 +329,7 @@ async fn archive_with_a_diverged_history_is_not_continued() {
             status
                 .error
                 .as_ref()
-                .is_some_and(|error| error.contains("another name"))
+                .is_some_and(|error| error.contains("was rolled back"))
         })
         .await;
     running.stop().await;
@@ -357,7 +358,7 @@ async fn long_log_triggers_a_base_backup_and_retention() {
     let segments: Vec<String> = (1..4)
         .map(|index| put_from_2020(index, format!("{cluster}/{0}-{0}", number(index))))
         .collect();
-    // Add a cluster that is gone, and a cluster that is still running but has written nothing since 2020.
+    // Add a cluster that no longer exists, and a cluster that is still running but has written nothing since 2020.
     let [gone_cluster, idle_cluster] = ["1".repeat(16), "2".repeat(16)];
     let before = [
         put_from_2020(1, format!("copies/{gone_cluster}-{}", number(1))),
@@ -565,7 +566,8 @@ async fn enabling_encryption_triggers_a_base_backup() {
     let without = std::fs::read_to_string(fixture.config.path()).unwrap();
     let with = without.replacen('{', &format!(r#"{{"key_file": "{}","#, key.display()), 1);
     std::fs::write(fixture.config.path(), with).unwrap();
-    // The second run finds the encrypted base backup with no entries after it, and reuses it.
+    // The first run takes an encrypted base backup. The second run finds that backup, with no entries after it, and
+    // reuses it.
     for _ in 0..2 {
         let running = fixture.start_archiver();
         fixture.wait_until_archived().await;

@@ -37,7 +37,8 @@ fn last_base_backup_before_the_retention_window_is_kept() {
         );
     }
     assert_eq!(make_policy(None, Some(1)).expired_count(&[]), 0);
-    // The clock of the machine that writes the directory is a year ahead.
+    // The newest base backup was written to a local directory by a machine whose clock was a year ahead. This must not
+    // expire the older backups.
     let ahead = [days_ago(&[6, 3]), vec![days_to_us(465)]].concat();
     assert_eq!(make_policy(None, Some(5)).expired_count(&ahead), 0);
 }

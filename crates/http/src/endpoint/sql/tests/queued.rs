@@ -142,7 +142,7 @@ async fn waiting_for_a_queued_write_times_out_but_the_write_stays_queued() {
         .post("/db/execute?queue&noleader&wait&timeout=20ms", create)
         .await;
     assert_eq!((response.status, response.body.as_str()), (408, "queue wait timeout\n"));
-    // The write stays queued after the timeout.
+    // The write whose request timed out is still queued, and is processed once the cluster has a leader.
     server.node.as_ref().unwrap().bootstrap().await;
     let insert = r#"["INSERT INTO t(b) VALUES('b')"]"#;
     assert_eq!(server.post("/db/execute?queue&wait", insert).await.status, 200);

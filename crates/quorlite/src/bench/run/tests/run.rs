@@ -132,7 +132,8 @@ async fn request_count_is_exact_across_clients() {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_falls_behind_leaves_requests_unsent() {
-    // The server handles 1 of the 10 requests scheduled per second, for 20 s plus a 10 s grace period.
+    // Ten requests are scheduled per second for 20 s, but the server handles only one per second. Sending continues for
+    // another 10 s (`SCHEDULE_OVERRUN_MAX`), so about 30 of the 200 requests are sent.
     let server = FakeServer::new(&[1000; 100], acknowledge_write);
     let (_, recorder) = run_command_line("write -r 10 -d 20s -w 0", vec![server]).await;
     assert_eq!(recorder.latencies.count() + recorder.unsent, 200);

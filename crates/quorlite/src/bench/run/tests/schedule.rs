@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 
 use super::super::*;
 
-/// A clock that advances only during sleeps, and wakes up late by `oversleep`.
+/// A clock that advances only during sleeps. Each sleep ends `oversleep` later than requested.
 struct VirtualClock {
     now: Cell<Duration>,
     oversleep: Duration,
@@ -21,7 +21,7 @@ impl Clock for VirtualClock {
     }
 }
 
-/// Runs a schedule and returns the time and slot count of each release.
+/// Runs the pacer on `schedule`. For each release, returns its time and the number of slots released.
 fn record_releases(schedule: Schedule, oversleep: Duration) -> Vec<(Duration, u64)> {
     let clock = VirtualClock {
         now: Cell::new(Duration::ZERO),
@@ -69,7 +69,7 @@ fn pacer_releases_each_slot_on_time() {
 
 #[test]
 fn a_late_pacer_catches_up_and_loses_no_slot() {
-    // Each sleep ends 10 ms late, at one slot per millisecond.
+    // One slot is due every millisecond, but each of the pacer's sleeps ends 10 ms late.
     let schedule = Schedule {
         requests_per_s: 1000.0,
         slots: 100,

@@ -1,4 +1,4 @@
-//! Tests against real SQLite which queries a reader runs, rejects and interrupts.
+//! Tests which queries a reader runs, rejects and interrupts. The tests use a real SQLite database.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -28,7 +28,7 @@ fn increment_counters(writer: &Connection) {
     writer.execute_batch("UPDATE n SET a=a+1, b=b+1").unwrap();
 }
 
-/// Returns a reader that has profiled the query as short.
+/// Returns a reader that has run [`SELECT_COUNTERS`] twice, so that the query is known to be short and can run inline.
 fn open_warmed_up_reader(fixture: &Fixture) -> Reader {
     let mut reader = fixture.open_reader();
     for _ in 0..2 {

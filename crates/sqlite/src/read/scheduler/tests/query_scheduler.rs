@@ -139,7 +139,7 @@ fn query_waiting_for_client_frees_its_slot() {
             assert_eq!(scheduler.state.lock().running, 1, "the query should be running again");
         });
         blocked.recv_timeout(TIMEOUT).unwrap();
-        // This would block if the waiting query had kept its slot.
+        // This would have to wait for the scheduler's stall timeout if the other query had kept its slot while blocked.
         drop(scheduler.acquire());
         wake.send(()).unwrap();
     });

@@ -83,7 +83,7 @@ fn state_at_index_9() -> ReplicaState {
     }
 }
 
-/// Runs a statement as an entry, and commits it at index 10.
+/// Applies `sql` as if it were the log entry at index 10, and commits it.
 fn apply_write(writer: &mut DatabaseWriter, sql: &str) {
     let write = WriteRequest {
         statements: vec![Statement::new(sql)],
@@ -336,7 +336,8 @@ fn adoption_leaves_file_unchanged_and_is_repeatable() {
         let copy = Connection::open(pending.database()).unwrap();
         assert_eq!(system_tables::read_state(&copy).unwrap(), state_at_index_9());
         assert_eq!(query_text(&copy, "PRAGMA integrity_check"), "ok");
-        // A checkpoint on close would copy the WAL into the file. Discard this attempt instead, as a crash would.
+        // A checkpoint on close would copy the WAL into the database file, which may be a hard link to `staged`.
+        // Disable that checkpoint, so that this attempt is discarded as it would be after a crash.
         copy.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
             .unwrap();
     }
@@ -381,7 +382,8 @@ fn rejected_upload_leaves_no_directory() {
     assert_eq!(entries, 2, "only the generation and its pointer file should remain");
 }
 
-/// Corrupts the index record for `text`, by making its first byte claim an oversized header.
+/// Corrupts the index record that contains `text`, by overwriting the record's header size with a value that is too
+/// large.
 fn corrupt_index(file: &mut [u8], text: &str) {
     const INDEX_LEAF_PAGE_TYPE: u8 = 10;
     for page in file.chunks_mut(4096).filter(|page| page[0] == INDEX_LEAF_PAGE_TYPE) {

@@ -77,8 +77,8 @@ impl CheckedStream {
         }
     }
 
-    /// Checks that every page not reported as being in the WAL currently matches the database file. This must hold at
-    /// any time.
+    /// Asserts that every page that `pages_in_wal` does not list has its expected content in the database file. This
+    /// must be true for as long as the snapshot is open.
     fn assert_non_wal_pages_match_file(&self) {
         let StreamSource::Pinned(pages) = &self.stream.source else {
             return;

@@ -23,7 +23,8 @@ const FRAME_BYTES: usize = 4096 + 24;
 /// Number of entries applied before the checkpoint.
 const ENTRY_COUNT: u64 = 20;
 
-/// A point-in-time copy of the database file, the WAL and the file that stores the WAL floor.
+/// A point-in-time copy of the database file, the WAL and the `-floor` file. That file stores the WAL floor: the number
+/// of WAL frames that were durable when a checkpoint started copying.
 #[derive(Clone)]
 struct DatabaseFiles {
     database: Vec<u8>,
@@ -198,8 +199,8 @@ fn assert_corrupt_at(opened: Result<u64, Error>, offset: usize) {
     );
 }
 
-/// SQLite ignores the result of its own directory fsync (`unixSync` in sqlite3.c). A failure of Quorlite's directory
-/// fsync must fail this checkpoint and all later ones.
+/// SQLite ignores the result of its own directory fsync (`unixSync` in sqlite3.c), so Quorlite syncs the directory
+/// itself. If that fsync fails, the current checkpoint and all later checkpoints must fail.
 #[test]
 fn failed_directory_sync_permanently_fails_checkpoints() {
     let fixture = create_populated_database();

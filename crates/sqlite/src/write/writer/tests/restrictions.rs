@@ -226,7 +226,7 @@ fn byte_budget_is_enforced() {
         assert_eq!(db.execute(&insert(21)), byte_limit_error);
         assert_eq!(db.request(&format!("SELECT count(*) FROM {table}")), "[count(*): 0]");
         assert!(db.execute(&insert(19)).ends_with("/19"));
-        // Bytes that replace existing bytes do not count.
+        // Overwriting existing data with the same amount of new data does not count toward the byte limit.
         for _ in 0..2 {
             assert!(
                 db.execute(&format!("UPDATE {table} SET b=randomblob(1000000)"))
@@ -559,7 +559,8 @@ fn corruption_missed_by_integrity_check_is_detected() {
     let path = db.path();
     let Fixture { writer, dir, options } = db;
     drop(writer);
-    // The index is the last page. Overwrite it with an empty table page.
+    // The index is stored in the last page of the file. Corrupt the index by overwriting that page with a copy of the
+    // preceding page, an empty table page.
     let mut bytes = std::fs::read(&path).unwrap();
     let index = bytes.len() - 4096;
     bytes.copy_within(index - 4096..index, index);

@@ -21,7 +21,7 @@ const FRAME_HEADER_BYTES: usize = 24;
 struct PageValidator {
     dir: PathBuf,
     pages_copied: AtomicU64,
-    /// Errors are collected because a panic inside SQLite would not reach the test.
+    /// Validation errors. They are collected here because a panic inside a SQLite callback would not reach the test.
     errors: Mutex<Vec<String>>,
 }
 

@@ -6,7 +6,7 @@ use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::member::NodeId;
 use crate::node::consistency_check::{HashComparison, QuorumView};
 
-/// Compares nodes whose databases are not copies of each other.
+/// Compares the hashes in `reports`, assuming that no node's database is a copy of another node's database.
 fn compare_independent_nodes(voters: &BTreeSet<NodeId>, reports: &BTreeMap<NodeId, Vec<StateHash>>) -> HashComparison {
     crate::node::consistency_check::compare_hashes(&QuorumView::new(voters.clone(), &BTreeMap::new()), reports)
 }
