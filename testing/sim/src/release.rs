@@ -257,7 +257,8 @@ fn is_version_error(error: &str) -> bool {
     ]
     .iter()
     .any(|pattern| error.contains(pattern));
-    names_version && (error.contains("upgrade this node") || error.contains("run the release that wrote the file"))
+    names_version
+        && (error.contains("upgrade this node") || error.contains("run the Quorlite release that wrote the file"))
 }
 
 #[cfg(test)]
