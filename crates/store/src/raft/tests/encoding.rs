@@ -63,7 +63,7 @@ fn every_entry_kind_round_trips() {
 fn unknown_entry_kind_is_named_in_the_error() {
     let error = codec::decode_entry(at(2, 5), Bytes::from_static(&[9, 1, 2])).expect_err("kind 9 is unknown");
     assert!(
-        error.to_string().contains("entry 5 of term 2: kind 9 is unknown"),
+        error.to_string().contains("entry 5 of term 2: unknown entry kind 9"),
         "{error}"
     );
     assert!(codec::decode_entry(at(2, 5), Bytes::new()).is_err());
