@@ -11,6 +11,7 @@
 
 pub mod changes;
 pub mod entry;
+pub mod error;
 pub mod request;
 pub mod rows;
 pub mod sql;

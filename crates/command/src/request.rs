@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::error::SqlError;
+
 /// SQLite VM steps allowed per microsecond of a write's `db_timeout`.
 ///
 /// A write's timeout is converted to a number of steps because every replica must stop the write at the same point. The
@@ -285,8 +287,24 @@ impl WriteReply {
             error: Some(RequestFailure {
                 message: message.into(),
                 code: code.into(),
+                sqlite_code: 0,
             }),
             index: 0,
+        }
+    }
+}
+
+impl From<SqlError> for WriteReply {
+    /// Creates the reply for a request that was rolled back by an error outside its statements, e.g. a deferred foreign
+    /// key violation.
+    fn from(error: SqlError) -> Self {
+        Self {
+            error: Some(RequestFailure {
+                message: error.message,
+                code: String::new(),
+                sqlite_code: error.code,
+            }),
+            ..Self::default()
         }
     }
 }
@@ -300,6 +318,9 @@ pub struct RequestFailure {
     /// A stable, machine-readable error code such as `key_reused`; empty if there is none.
     #[prost(string, tag = "2")]
     pub code: String,
+    /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
+    #[prost(int32, tag = "3")]
+    pub sqlite_code: i32,
 }
 
 /// The result of one statement.
@@ -321,6 +342,15 @@ impl StatementResult {
             elapsed_ns: 0,
         }
     }
+
+    /// Returns the error if the statement failed, either before or after returning rows.
+    pub fn error(&self) -> Option<&SqlError> {
+        match self.kind.as_ref()? {
+            OutcomeKind::Error(error) => Some(error),
+            OutcomeKind::Rows(rows) => rows.error.as_ref(),
+            OutcomeKind::Changes(_) => None,
+        }
+    }
 }
 
 /// The content of a [`StatementResult`].
@@ -333,9 +363,9 @@ pub enum OutcomeKind {
     /// The rows returned by a read or a RETURNING clause.
     #[prost(message, tag = "2")]
     Rows(ResultSet),
-    /// The statement failed before returning any rows. Contains SQLite's error message, unchanged.
-    #[prost(string, tag = "3")]
-    Error(String),
+    /// The statement failed before returning any rows.
+    #[prost(message, tag = "3")]
+    Error(SqlError),
 }
 
 /// The values of SQLite's `last_insert_rowid()` and `changes()` after a write statement.
@@ -363,8 +393,8 @@ pub struct ResultSet {
     #[prost(message, repeated, tag = "3")]
     pub rows: Vec<Row>,
     /// The error, if the statement failed partway. `rows` contains the rows returned before the failure.
-    #[prost(string, optional, tag = "4")]
-    pub error: Option<String>,
+    #[prost(message, optional, tag = "4")]
+    pub error: Option<SqlError>,
 }
 
 /// A result row, with one cell per column.

@@ -20,8 +20,10 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 
+use crate::error::SqlError;
 use crate::request::{Cell, Value};
 
 #[cfg(test)]
@@ -102,9 +104,8 @@ impl Columns {
 pub enum ResultEnd {
     /// All rows were returned.
     Complete,
-    /// The statement failed, either before its columns were known or partway through its rows. Contains SQLite's error
-    /// message.
-    Failed(String),
+    /// The statement failed, either before its columns were known or partway through its rows.
+    Failed(SqlError),
 }
 
 /// The final event of a read request, sent after the results of all its statements.
@@ -225,7 +226,7 @@ impl RowSink for RowEncoder {
         let elapsed = if self.is_timed { elapsed } else { Duration::ZERO };
         encode_varint(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX), &mut self.bytes);
         if let Some(error) = error {
-            self.put_bytes(error.as_bytes());
+            self.put_bytes(&error.encode_to_vec());
         }
         ControlFlow::Continue(())
     }
@@ -265,7 +266,8 @@ pub fn replay_resumable(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<Rep
             }
             EVENT_FAILED => {
                 let elapsed = Duration::from_nanos(reader.read_varint()?);
-                sink.end(ResultEnd::Failed(reader.read_string()?), elapsed)
+                let error = SqlError::decode(reader.read_bytes()?).map_err(|_| MalformedRows)?;
+                sink.end(ResultEnd::Failed(error), elapsed)
             }
             EVENT_READ_END => {
                 let index = reader.read_varint()?;

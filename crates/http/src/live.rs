@@ -630,7 +630,7 @@ impl RowSink for ResultLineEncoder {
             ResultEnd::Complete => self.out.push(END_TAG),
             ResultEnd::Failed(error) => {
                 self.out.push(FAILED_TAG);
-                self.out.extend_from_slice(error.replace('\n', " ").as_bytes());
+                self.out.extend_from_slice(error.message.replace('\n', " ").as_bytes());
             }
         }
         self.out.push(b'\n');

@@ -230,7 +230,13 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
-    request_failed(style, error.to_string(), code)
+    let tail = ResponseTail {
+        error: Some(error.to_string()),
+        code: code.map(Cow::Borrowed),
+        sqlite_code: error.sqlite_code,
+        ..ResponseTail::default()
+    };
+    without_results(style, &tail)
 }
 
 /// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one
@@ -284,6 +290,7 @@ pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> Api
     let tail = ResponseTail {
         error: Some(failure.message.clone()),
         code: Some(failure.code.clone().into()).filter(|code: &Cow<'_, str>| !code.is_empty()),
+        sqlite_code: failure.sqlite_code,
         ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);

@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use command::error::SqlError;
 use store::error::{WriteOutcome, error_chain};
 
 #[cfg(test)]
@@ -31,6 +32,9 @@ pub struct Error {
     /// API URL. Empty for all other kinds.
     #[prost(string, tag = "3")]
     pub address: String,
+    /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
+    #[prost(int32, tag = "4")]
+    pub sqlite_code: i32,
 }
 
 /// The kind of an [`Error`]. The discriminants are part of the wire format.
@@ -87,7 +91,7 @@ impl Error {
         Self {
             kind: kind.into(),
             message: message.into(),
-            address: String::new(),
+            ..Self::default()
         }
     }
 
@@ -142,6 +146,15 @@ impl fmt::Display for Error {
 impl std::error::Error for Error {}
 
 /// Creates an error with the default message for its kind.
+impl From<SqlError> for Error {
+    fn from(error: SqlError) -> Self {
+        Self {
+            sqlite_code: error.code,
+            ..Self::new(FailureKind::Rejected, error.message)
+        }
+    }
+}
+
 impl From<FailureKind> for Error {
     fn from(kind: FailureKind) -> Self {
         let message = match kind {

@@ -734,9 +734,9 @@ impl Service {
                 .and_then(|served| into_transaction_reply(served.response))
                 .map(|reply| CommitOutcome::Committed(reply.index));
         }
-        if let Ok(CommitOutcome::ForeignKeyViolation(text)) = outcome {
+        if let Ok(CommitOutcome::ForeignKeyViolation(error)) = outcome {
             session.reset_idle_timer();
-            return Err(Error::new(FailureKind::Rejected, text));
+            return Err(error.into());
         }
         let reply = match outcome.and_then(commit_outcome_to_reply) {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
@@ -877,7 +877,7 @@ fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, E
             FailureKind::Unknown,
             "the outcome of this COMMIT can no longer be determined because its idempotency key may have expired",
         )),
-        CommitOutcome::ForeignKeyViolation(text) => Err(Error::new(FailureKind::Rejected, text)),
+        CommitOutcome::ForeignKeyViolation(error) => Err(error.into()),
     }
 }
 

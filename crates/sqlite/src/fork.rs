@@ -682,8 +682,6 @@ impl ForkHandle {
 pub struct ForkStatementResult {
     /// The result that the client receives.
     pub result: StatementResult,
-    /// SQLite's extended result code if the statement failed.
-    pub error_code: Option<i32>,
     /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
     /// and compares its own result with this hash.
     pub digest: [u8; 16],

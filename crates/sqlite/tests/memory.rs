@@ -32,7 +32,7 @@ impl RowSink for ResultSummary {
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         self.failure = match end {
             ResultEnd::Complete => None,
-            ResultEnd::Failed(text) => Some(text),
+            ResultEnd::Failed(error) => Some(error.message),
         };
         ControlFlow::Continue(())
     }
@@ -144,7 +144,7 @@ fn large_value_memory_limit_is_enforced() {
         match reply.outcomes[0].kind.clone().unwrap() {
             OutcomeKind::Changes(changes) => Ok(changes.rows_affected),
             OutcomeKind::Rows(_) => Ok(0),
-            OutcomeKind::Error(text) => Err(text),
+            OutcomeKind::Error(error) => Err(error.message),
         }
     };
     let sum_of_large_values_sql = |count: usize| {

@@ -591,7 +591,7 @@ fn sample_write_reply() -> command::request::WriteReply {
             rows_affected: -2,
         })),
         StatementResult::new(OutcomeKind::Rows(rows)),
-        StatementResult::new(OutcomeKind::Error("no such table".to_owned())),
+        StatementResult::new(OutcomeKind::Error(command::error::SqlError::new("no such table"))),
     ];
     reply
 }

@@ -549,9 +549,5 @@ pub fn first_error(reply: &WriteReply) -> Option<String> {
     if let Some(error) = &reply.error {
         return Some(error.message.clone());
     }
-    reply.outcomes.iter().find_map(|outcome| match &outcome.kind {
-        Some(OutcomeKind::Error(text)) => Some(text.clone()),
-        Some(OutcomeKind::Rows(rows)) => rows.error.clone(),
-        Some(OutcomeKind::Changes(_)) | None => None,
-    })
+    reply.outcomes.iter().find_map(|outcome| Some(outcome.error()?.message.clone()))
 }

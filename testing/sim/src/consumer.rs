@@ -158,7 +158,7 @@ impl FeedConsumer {
         };
         match reply.outcomes.first().and_then(|outcome| outcome.kind.as_ref()) {
             Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within step budget"),
-            Some(OutcomeKind::Error(text)) if text == "execute timeout" => {
+            Some(OutcomeKind::Error(error)) if error.message == "execute timeout" => {
                 self.world.counts.add("deletes exceeding step budget")
             }
             _ => {}

@@ -1,5 +1,6 @@
 //! Tests that encoded rows round-trip, and that truncated or malformed chunks are handled without a panic.
 
+use crate::error::SqlError;
 use proptest::prelude::*;
 
 use super::*;
@@ -42,7 +43,7 @@ fn emit_sample_results(sink: &mut dyn RowSink) {
     let _ = sink.row(&[CellRef::Real(f64::NAN), CellRef::Integer(-1)]);
     let _ = sink.row(&[CellRef::Text(b"\xff no UTF-8 \0"), CellRef::Blob(&[0; 300])]);
     let _ = sink.end(ResultEnd::Complete, Duration::from_nanos(1234));
-    let _ = sink.end(ResultEnd::Failed("no such table: x".to_owned()), Duration::ZERO);
+    let _ = sink.end(ResultEnd::Failed(SqlError::new("no such table: x")), Duration::ZERO);
 }
 
 #[test]

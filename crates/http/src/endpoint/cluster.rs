@@ -381,7 +381,7 @@ impl RowSink for ErrorOnlySink {
     fn end(&mut self, end: ResultEnd, _elapsed: Duration) -> ControlFlow<()> {
         self.0 = match end {
             ResultEnd::Complete => None,
-            ResultEnd::Failed(error) => Some(error),
+            ResultEnd::Failed(error) => Some(error.message),
         };
         ControlFlow::Continue(())
     }

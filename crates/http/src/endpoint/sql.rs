@@ -8,6 +8,7 @@
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
+use command::error::SqlError;
 use bytes::Bytes;
 use command::request::{RequestKind, Statement, WriteReply};
 use command::rows::{CellRef, ResultEnd, RowSink};
@@ -424,7 +425,7 @@ fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
         ElementShape::Mixed
     };
     let mut results = ResultsWriter::new(request.params.style(), shape);
-    let _ = results.end(ResultEnd::Failed(error.to_owned()), Duration::ZERO);
+    let _ = results.end(ResultEnd::Failed(SqlError::new(error)), Duration::ZERO);
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
         ..ResponseTail::default()

@@ -23,6 +23,7 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
+use command::error::{SqlError, code_name};
 use base64::engine::general_purpose::STANDARD;
 use command::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
@@ -72,6 +73,8 @@ pub struct ResponseTail {
     pub error: Option<String>,
     /// A machine-readable code for `error`.
     pub code: Option<Cow<'static, str>>,
+    /// SQLite's extended result code if `error` is a SQL error; otherwise 0.
+    pub sqlite_code: i32,
     /// Wall-clock duration of the request. It is reported as `time` if the client set the `timings` parameter.
     pub elapsed: Duration,
     /// The sequence number of a queued write, or 0 for other requests.
@@ -170,7 +173,7 @@ impl ResultsWriter {
                 return Err(unencodable);
             }
             if let Some(element) = self.element.take() {
-                self.close_failed_element(element, &unencodable.to_string(), Duration::ZERO);
+                self.close_failed_element(element, &unencodable.to_string(), 0, Duration::ZERO);
             }
         }
         self.json.end_array();
@@ -183,6 +186,7 @@ impl ResultsWriter {
         if let Some(error) = &tail.error {
             self.json.key("error");
             self.json.string(error);
+            self.write_sqlite_code(tail.sqlite_code);
         }
         self.write_time(tail.elapsed);
         if tail.sequence > 0 {
@@ -199,6 +203,14 @@ impl ResultsWriter {
         }
     }
 
+    /// Writes the name of SQLite's result code, unless `code` is 0.
+    fn write_sqlite_code(&mut self, code: i32) {
+        if code != 0 {
+            self.json.key("sqlite_code");
+            self.json.string(code_name(code));
+        }
+    }
+
     fn write_time(&mut self, elapsed: Duration) {
         if self.style.timings && !elapsed.is_zero() {
             self.json.key("time");
@@ -212,9 +224,9 @@ impl ResultsWriter {
         match &result.kind {
             Some(OutcomeKind::Changes(changes)) => self.write_changes(*changes, elapsed),
             Some(OutcomeKind::Rows(rows)) => self.write_rows(rows, elapsed),
-            Some(OutcomeKind::Error(text)) => {
-                self.reserve_reply_memory(writer::string_bytes_max(text.as_bytes()))?;
-                self.end(ResultEnd::Failed(text.clone()), Duration::ZERO)
+            Some(OutcomeKind::Error(error)) => {
+                self.reserve_reply_memory(writer::string_bytes_max(error.message.as_bytes()))?;
+                self.end(ResultEnd::Failed(error.clone()), Duration::ZERO)
             }
             // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
             None => self.write_changes(WriteCounters::default(), elapsed),
@@ -369,7 +381,7 @@ impl ResultsWriter {
         self.json.end_object();
     }
 
-    fn close_failed_element(&mut self, element: Element, error: &str, elapsed: Duration) {
+    fn close_failed_element(&mut self, element: Element, error: &str, sqlite_code: i32, elapsed: Duration) {
         match element.mark {
             Some(mark) => {
                 self.json.rewind(mark);
@@ -381,6 +393,7 @@ impl ResultsWriter {
         }
         self.json.key("error");
         self.json.string(error);
+        self.write_sqlite_code(sqlite_code);
         self.write_time(elapsed);
         self.json.end_object();
     }
@@ -462,9 +475,8 @@ impl RowSink for ResultsWriter {
         match (self.element.take(), end) {
             (Some(mut element), end) => match (element.error.take(), end) {
                 (None, ResultEnd::Complete) => self.close_successful_element(element, elapsed),
-                (Some(error), _) | (None, ResultEnd::Failed(error)) => {
-                    self.close_failed_element(element, &error, elapsed)
-                }
+                (Some(message), _) => self.close_failed_element(element, &message, 0, elapsed),
+                (None, ResultEnd::Failed(SqlError { code, message, .. })) => self.close_failed_element(element, &message, code, elapsed),
             },
             (None, end) => {
                 self.json.begin_object();
@@ -473,7 +485,8 @@ impl RowSink for ResultsWriter {
                 }
                 if let ResultEnd::Failed(error) = end {
                     self.json.key("error");
-                    self.json.string(error);
+                    self.json.string(error.message);
+                    self.write_sqlite_code(error.code);
                 }
                 self.json.end_object();
             }

@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
 use bytes::Bytes;
 use command::request::{OutcomeKind, ResultSet, StatementResult, Value, WriteCounters};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
@@ -46,6 +47,8 @@ pub struct HranaError {
     pub message: String,
     /// The machine-readable error code.
     pub code: &'static str,
+    /// The name of SQLite's extended result code, if a statement failed.
+    pub extended_code: Option<&'static str>,
 }
 
 /// The change counters that are reported with a statement's result.
@@ -96,36 +99,27 @@ impl HranaError {
         Self {
             message: message.into(),
             code,
+            extended_code: None,
         }
     }
 
-    /// Creates an error from a SQLite message, inferring the code from its text.
-    pub fn from_sqlite(text: &str) -> Self {
-        const CODES: [(&str, &str); 14] = [
-            ("constraint failed", "SQLITE_CONSTRAINT"),
-            ("not enough args to execute query", "ARGS_INVALID"),
-            ("has no value: ", "ARGS_INVALID"),
-            ("syntax error", "SQL_PARSE_ERROR"),
-            ("incomplete input", "SQL_PARSE_ERROR"),
-            ("unrecognized token", "SQL_PARSE_ERROR"),
-            ("string or blob too big", "SQLITE_TOOBIG"),
-            ("datatype mismatch", "SQLITE_MISMATCH"),
-            ("readonly database", "SQLITE_READONLY"),
-            ("database is locked", "SQLITE_BUSY"),
-            ("disk is full", "SQLITE_FULL"),
-            ("interrupted", "SQLITE_INTERRUPT"),
-            ("execute timeout", "SQLITE_INTERRUPT"),
-            ("not authorized", "SQLITE_AUTH"),
-        ];
-        const INPUT_ERRORS: [&str; 3] = ["no such ", "ambiguous column name", "has no column named"];
-        if INPUT_ERRORS.iter().any(|part| text.contains(part)) {
-            return Self::new("SQL_INPUT_ERROR", format!("SQL input error: {text}"));
+    /// Creates the error for a failed statement.
+    pub fn from_sqlite(error: &SqlError) -> Self {
+        let (code, prefix) = match error.primary_code() {
+            SQLITE_ERROR if error.is_prepare_error => ("SQL_INPUT_ERROR", "SQL input error"),
+            SQLITE_ERROR => ("SQLITE_UNKNOWN", "SQLite error"),
+            SQLITE_RANGE => ("ARGS_INVALID", "SQLite error"),
+            code => (code_name(code), "SQLite error"),
+        };
+        Self {
+            extended_code: Some(code_name(error.code)),
+            ..Self::new(code, format!("{prefix}: {error}"))
         }
-        let code = CODES.iter().find(|(part, _)| text.contains(part));
-        Self::new(
-            code.map_or("SQLITE_UNKNOWN", |(_, code)| code),
-            format!("SQLite error: {text}"),
-        )
+    }
+
+    /// Creates the error for a request that was rejected as a whole. `sqlite_code` is 0 unless SQLite rejected it.
+    pub fn from_rejection(message: String, sqlite_code: i32) -> Self {
+        Self::from_sqlite(&SqlError::with_code(sqlite_code.max(SQLITE_ERROR), message))
     }
 
     /// Appends the error as a JSON object.
@@ -134,30 +128,18 @@ impl HranaError {
         push_string(out, self.message.as_bytes());
         out.extend_from_slice(b",\"code\":");
         push_string(out, self.code.as_bytes());
-        if let Some(code) = self.extended_code() {
+        if let Some(code) = self.extended_code {
             out.extend_from_slice(b",\"extended_code\":");
             push_string(out, code.as_bytes());
         }
         out.push(b'}');
-    }
-
-    /// Returns SQLite's extended error code, if the message identifies it unambiguously.
-    fn extended_code(&self) -> Option<&'static str> {
-        const CODES: [(&str, &str); 4] = [
-            ("UNIQUE constraint failed", "SQLITE_CONSTRAINT_UNIQUE"),
-            ("NOT NULL constraint failed", "SQLITE_CONSTRAINT_NOTNULL"),
-            ("FOREIGN KEY constraint failed", "SQLITE_CONSTRAINT_FOREIGNKEY"),
-            ("CHECK constraint failed", "SQLITE_CONSTRAINT_CHECK"),
-        ];
-        let code = CODES.iter().find(|(part, _)| self.message.contains(part));
-        code.filter(|_| self.code == "SQLITE_CONSTRAINT").map(|(_, code)| *code)
     }
 }
 
 impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
-            FailureKind::Rejected | FailureKind::NoSuchTable => return Self::from_sqlite(&error.message),
+            FailureKind::Rejected | FailureKind::NoSuchTable => return Self::from_rejection(error.message, error.sqlite_code),
             // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.
             FailureKind::NoLeader
             | FailureKind::NoRedirect
@@ -429,7 +411,7 @@ impl RowSink for ResultWriter {
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         match end {
             ResultEnd::Complete => self.complete_result(ResultCounters::default()),
-            ResultEnd::Failed(text) => self.record_error(HranaError::from_sqlite(&text)),
+            ResultEnd::Failed(error) => self.record_error(HranaError::from_sqlite(&error)),
         }
         ControlFlow::Continue(())
     }
@@ -546,7 +528,7 @@ pub fn first_integer(outcome: &StatementResult) -> Option<i64> {
 /// value of `last_insert_rowid()` after the statement, if known.
 pub fn add_result(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
     match &outcome.kind {
-        Some(OutcomeKind::Error(text)) => results.record_error(HranaError::from_sqlite(text)),
+        Some(OutcomeKind::Error(error)) => results.record_error(HranaError::from_sqlite(error)),
         Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
         Some(OutcomeKind::Changes(changes)) => results.push_empty_result(reported_counters(class, *changes)),
         // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.

@@ -18,6 +18,7 @@
 
 use std::collections::BTreeMap;
 
+use command::error::SqlError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use command::request::{OutcomeKind, Parameter, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult};
@@ -423,7 +424,7 @@ impl<'r> HranaStream<'r> {
                     None => Ok(()),
                 }
             }
-            (StatementClass::Begin(_), Some(_)) => Err(HranaError::from_sqlite(NESTED_TRANSACTION_ERROR)),
+            (StatementClass::Begin(_), Some(_)) => Err(HranaError::from_sqlite(&SqlError::new(NESTED_TRANSACTION_ERROR))),
             (StatementClass::Begin(mode), None) => self.begin(*mode).await,
             (StatementClass::Commit, Some(token)) => self.commit(token).await,
             (StatementClass::Release(name), Some(token)) if self.state.is_outermost_savepoint(name) => {
@@ -434,11 +435,11 @@ impl<'r> HranaStream<'r> {
             (StatementClass::Savepoint(_), None) => return self.begin_savepoint(classified, results).await,
             (StatementClass::Rollback | StatementClass::RollbackTo(_), None) if commit_just_failed => Ok(()),
             (StatementClass::Rollback, None) => {
-                Err(HranaError::from_sqlite("cannot rollback - no transaction is active"))
+                Err(HranaError::from_sqlite(&SqlError::new("cannot rollback - no transaction is active")))
             }
-            (StatementClass::Commit, None) => Err(HranaError::from_sqlite("cannot commit - no transaction is active")),
+            (StatementClass::Commit, None) => Err(HranaError::from_sqlite(&SqlError::new("cannot commit - no transaction is active"))),
             (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => {
-                Err(HranaError::from_sqlite(&format!("no such savepoint: {name}")))
+                Err(HranaError::from_sqlite(&SqlError::new(format!("no such savepoint: {name}"))))
             }
             (StatementClass::Read | StatementClass::Write(_) | StatementClass::Ignored(_), None) => {
                 let sent = match classified.is_batchable() {
@@ -738,7 +739,7 @@ impl<'r> HranaStream<'r> {
             classes
                 .iter()
                 .for_each(|_| results.push_empty_result(ResultCounters::default()));
-            return Ok(Err(HranaError::from_sqlite(&failure.message)));
+            return Ok(Err(HranaError::from_rejection(failure.message, failure.sqlite_code)));
         }
         let mut outcomes = reply.outcomes.iter().skip(internal_count);
         for (class, is_returning) in &classes {
@@ -815,7 +816,7 @@ impl<'r> HranaStream<'r> {
         class: &StatementClass,
     ) -> Result<StatementDescription, HranaError> {
         let mut description = StatementDescription {
-            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite("too many SQL variables"))?,
+            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite(&SqlError::new("too many SQL variables")))?,
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };

@@ -117,7 +117,7 @@ async fn errors_have_the_codes_that_clients_expect() {
             "FOREIGN KEY constraint failed",
         ),
         ("SELECT * FROM missing", "SQL_INPUT_ERROR", "no such table: missing"),
-        ("SELEC 1", "SQL_PARSE_ERROR", "near \"SELEC\": syntax error"),
+        ("SELEC 1", "SQL_INPUT_ERROR", "near \"SELEC\": syntax error"),
         ("SELECT ?", "ARGS_INVALID", "not enough args"),
         ("SELECT 1; SELECT 2", "SQL_MANY_STATEMENTS", "several statements"),
         (" -- ", "SQL_NO_STATEMENT", "no statement"),
@@ -248,7 +248,7 @@ async fn cursor_responds_with_json_lines() {
             json!({ "type": "step_begin", "step": 1, "cols": [{ "name": "a", "decltype": null }] }),
             json!({ "type": "row", "row": [{ "type": "integer", "value": "5" }] }),
             json!({ "type": "step_end", "affected_row_count": 0, "last_insert_rowid": null }),
-            json!({ "type": "step_error", "step": 3, "error": { "message": "SQL input error: no such column: x", "code": "SQL_INPUT_ERROR" } }),
+            json!({ "type": "step_error", "step": 3, "error": { "message": "SQL input error: no such column: x", "code": "SQL_INPUT_ERROR", "extended_code": "SQLITE_ERROR" } }),
         ]
     );
     assert_eq!(

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
+use command::error::{SQLITE_NOMEM, SqlError};
 use auth::Permission;
 use bytes::Bytes;
 use command::request::{ReadLevel, Statement};
@@ -136,7 +137,7 @@ fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_
             let cancel = QueryCancelToken::new();
             if let Err(error) = run_query(&backend.node, &query.statements, &query.options, &mut sink, &cancel) {
                 // The error is the last thing that is passed to the sink, so ignore whether the sink requests a stop.
-                let _ = sink.end(ResultEnd::Failed(error.to_string()), Duration::ZERO);
+                let _ = sink.end(ResultEnd::Failed(SqlError::new(error.to_string())), Duration::ZERO);
             }
             !sink.is_full
         }
@@ -439,7 +440,7 @@ impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.encoder
-            .end(self.memory_error.take().map_or(end, ResultEnd::Failed), elapsed)
+            .end(self.memory_error.take().map_or(end, |message| ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, message))), elapsed)
     }
 }
 
@@ -682,7 +683,7 @@ impl Service {
             let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
             reader
                 .describe(&sql)
-                .map_err(|error| Error::new(FailureKind::Rejected, error.message))
+                .map_err(Error::from)
         });
         described.await.map_err(|_| thread_exited_error())?
     }

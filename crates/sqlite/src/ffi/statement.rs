@@ -20,6 +20,7 @@ use std::ptr::{self, NonNull};
 use std::slice;
 use std::sync::Arc;
 
+pub use command::error::SqlError;
 use command::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
@@ -208,10 +209,7 @@ impl CachedConnection {
 
     fn prepare_raw<'q>(&self, sql: &'q str, persistent: bool) -> Result<(Option<RawStatement>, &'q str), SqlError> {
         let Ok(length) = c_int::try_from(sql.len()) else {
-            return Err(SqlError {
-                code: ffi::SQLITE_TOOBIG,
-                message: "string or blob too big".to_owned(),
-            });
+            return Err(SqlError::with_code(ffi::SQLITE_TOOBIG, "string or blob too big"));
         };
         limits::check_statement_size(sql).map_err(SqlError::new)?;
         let flags = if persistent { ffi::SQLITE_PREPARE_PERSISTENT } else { 0 };
@@ -225,7 +223,10 @@ impl CachedConnection {
             ffi::sqlite3_prepare_v3(db, text, length, flags, &raw mut statement, &raw mut tail)
         };
         if code != ffi::SQLITE_OK {
-            return Err(self.last_error(code));
+            return Err(SqlError {
+                is_prepare_error: true,
+                ..self.last_error(code)
+            });
         }
         // `tail` points into `sql` or just past its end, always at a token boundary.
         let consumed = (tail as usize).saturating_sub(text as usize).min(sql.len());
@@ -456,51 +457,10 @@ impl Drop for Execution<'_> {
 /// Maximum length of an error message. SQLite quotes names and values in full, and they can be many megabytes long.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
-/// A statement's error from SQLite. Unlike a node failure, this error is an ordinary result that is returned to the
-/// client.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}")]
-pub struct SqlError {
-    /// SQLite's extended result code.
-    pub code: i32,
-    /// SQLite's error message.
-    pub message: String,
-}
-
-impl SqlError {
-    /// Truncates a message that is longer than `bytes_max`, and appends `...`.
-    #[must_use]
-    pub(crate) fn truncated(mut self, bytes_max: usize) -> Self {
-        if self.message.len() > bytes_max {
-            let end = (0..=bytes_max).rfind(|end| self.message.is_char_boundary(*end));
-            self.message = format!("{}...", &self.message[..end.unwrap_or(0)]);
-        }
-        self
-    }
-
-    /// Creates an error that originates in this crate instead of SQLite. Its code is `SQLITE_ERROR`.
-    pub fn new(message: impl Into<String>) -> Self {
-        Self {
-            code: ffi::SQLITE_ERROR,
-            message: message.into(),
-        }
-    }
-
-    /// Returns the primary result code, such as `SQLITE_READONLY`.
-    pub fn primary_code(&self) -> i32 {
-        self.code & 0xff
-    }
-}
-
-impl From<rusqlite::Error> for SqlError {
-    fn from(error: rusqlite::Error) -> Self {
-        Self {
-            code: error
-                .sqlite_error()
-                .map_or(ffi::SQLITE_ERROR, |known| known.extended_code),
-            message: error::sqlite_message(&error),
-        }
-    }
+/// Converts an error from rusqlite.
+pub(crate) fn to_sql_error(error: rusqlite::Error) -> SqlError {
+    let code = error.sqlite_error().map_or(ffi::SQLITE_ERROR, |known| known.extended_code);
+    SqlError::with_code(code, error::sqlite_message(&error))
 }
 
 /// An owned `sqlite3_stmt` with its cached metadata.
@@ -714,7 +674,7 @@ unsafe fn last_error(db: *mut ffi::sqlite3, code: c_int) -> SqlError {
     // SAFETY: guaranteed by the caller. The message is copied immediately.
     let whole = unsafe { borrow_c_string(ffi::sqlite3_errmsg(db)) };
     let message = String::from_utf8_lossy(&whole[..whole.len().min(MESSAGE_BYTES_MAX + 1)]).into_owned();
-    SqlError { code, message }.truncated(MESSAGE_BYTES_MAX)
+    SqlError::with_code(code, message).truncated(MESSAGE_BYTES_MAX)
 }
 
 /// Borrows a C string from SQLite. A null pointer yields an empty slice.

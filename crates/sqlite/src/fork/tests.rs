@@ -177,7 +177,7 @@ impl TestClient {
 fn format_result(result: &ForkStatementResult) -> String {
     match result.result.kind.as_ref().unwrap() {
         OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
-        OutcomeKind::Error(error) => format!("!{} {error}", result.error_code.unwrap()),
+        OutcomeKind::Error(error) => format!("!{} {error}", error.code),
         OutcomeKind::Rows(rows) => {
             let cells = rows.rows.iter().map(|row| {
                 let cells: Vec<_> = row.cells.iter().map(|cell| format_value(cell.value.as_ref())).collect();

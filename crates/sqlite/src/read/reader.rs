@@ -34,7 +34,7 @@ use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::WalState;
-use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus};
+use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
 use crate::read::authorizer::{
@@ -109,7 +109,8 @@ pub struct QueryOptions {
 /// Why execution of a SQL string stopped early.
 enum StopReason {
     Statement(SqlError),
-    Message(String),
+    /// This module rejected the statement.
+    Rejected(SqlError),
     Interrupted(InterruptReason),
     /// The sink does not accept any more output.
     SinkClosed,
@@ -217,7 +218,7 @@ impl Reader {
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
         let described = authorizer::describe(&self.cached_connection, &self.authorizer, sql);
-        let described = described.map_err(|error| limits::take_memory_error().map_or(error, SqlError::new));
+        let described = described.map_err(|error| limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message)));
         self.cached_connection.reserve_retained_memory(&memory_scope);
         described
     }
@@ -313,20 +314,16 @@ impl Reader {
         match run {
             Ok(()) => Ok(sink.end(ResultEnd::Complete, elapsed)),
             Err(StopReason::SinkClosed) => Ok(ControlFlow::Break(())),
-            Err(StopReason::Message(message)) => Ok(sink.end(ResultEnd::Failed(message), elapsed)),
+            Err(StopReason::Rejected(error)) => Ok(sink.end(ResultEnd::Failed(error), elapsed)),
             Err(StopReason::Interrupted(reason)) => {
-                Ok(sink.end(ResultEnd::Failed(self.interrupt_message(reason)?), elapsed))
+                Ok(sink.end(ResultEnd::Failed(self.interrupt_error(reason)?), elapsed))
             }
             Err(StopReason::Statement(error)) => {
                 // Running out of memory or disk space fails only this query. It does not mean that the node is faulty.
-                if let Some(message) = limits::take_memory_error() {
-                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
+                if let Some(message) = limits::take_memory_error().or_else(|| out_of_resources_message(&error)) {
+                    return Ok(sink.end(ResultEnd::Failed(SqlError::with_code(error.code, message)), elapsed));
                 }
-                if let Some(message) = out_of_resources_message(&error) {
-                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
-                }
-                let message = self.error_message(&error)?;
-                let flow = sink.end(ResultEnd::Failed(message), elapsed);
+                let flow = sink.end(ResultEnd::Failed(self.client_error(&error)?), elapsed);
                 let Some(failure) = node_failure(&error) else {
                     return Ok(flow);
                 };
@@ -398,7 +395,7 @@ impl Reader {
         let mut execution = ready.statement.begin();
         execution.reset_steps();
         let mut step = match bindings.bind(&mut execution) {
-            Ok(()) if ready.is_write => Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned())),
+            Ok(()) if ready.is_write => Err(StopReason::Rejected(write_in_query_error())),
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
@@ -448,7 +445,7 @@ impl Reader {
             let reloaded = self
                 .authorizer
                 .bypass(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
-            reloaded.map_err(|error| StopReason::Statement(error.into()))?;
+            reloaded.map_err(|error| StopReason::Statement(to_sql_error(error)))?;
             prepared = self.authorizer.prepare(&self.cached_connection, sql);
         }
         match prepared {
@@ -461,37 +458,38 @@ impl Reader {
                 Ok((ready, prepared.tail))
             }
             Err(PrepareError::Statement(error)) => Err(StopReason::Statement(error)),
-            Err(PrepareError::Denied(denied)) => Err(StopReason::Message(match denied {
-                DenyReason::Forbidden(forbidden) => forbidden.to_string(),
-                DenyReason::Write => WRITE_IN_QUERY_MESSAGE.to_owned(),
-                DenyReason::Pragma => DISALLOWED_PRAGMA_MESSAGE.to_owned(),
-                DenyReason::Table(name) => format!("not authorized to read table {name}"),
+            Err(PrepareError::Denied(denied)) => Err(StopReason::Rejected(match denied {
+                DenyReason::Forbidden(forbidden) => SqlError::with_code(ffi::SQLITE_AUTH, forbidden.to_string()),
+                DenyReason::Write => write_in_query_error(),
+                DenyReason::Pragma => SqlError::with_code(ffi::SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE),
+                DenyReason::Table(name) => SqlError::with_code(ffi::SQLITE_AUTH, format!("not authorized to read table {name}")),
             })),
         }
     }
 
-    /// Returns the message to send to the client for `error`. This is SQLite's message, except for an attempted write
+    /// Returns the error to send to the client for `error`. This is SQLite's error, except for an attempted write
     /// or an exceeded limit, which have their own messages. Returns [`Error::Interrupted`] if the query was canceled or
     /// cannot continue inline.
-    fn error_message(&self, error: &SqlError) -> Result<String, Error> {
+    fn client_error(&self, error: &SqlError) -> Result<SqlError, Error> {
         match (error.primary_code(), self.monitor.check()) {
-            (ffi::SQLITE_READONLY, _) => Ok(WRITE_IN_QUERY_MESSAGE.to_owned()),
-            (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_message(reason),
+            (ffi::SQLITE_READONLY, _) => Ok(write_in_query_error()),
+            (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_error(reason),
             // An inline query must not wait for a lock. It is rerun on another thread, where SQLite can wait.
             (ffi::SQLITE_BUSY, _) if self.monitor.is_inline() => Err(Error::Interrupted),
-            _ => Ok(error.message.clone()),
+            _ => Ok(error.clone()),
         }
     }
 
-    fn interrupt_message(&self, reason: InterruptReason) -> Result<String, Error> {
-        match reason {
-            InterruptReason::Cancelled | InterruptReason::StepQuantum => Err(Error::Interrupted),
-            InterruptReason::Deadline => Ok(QUERY_TIMEOUT_MESSAGE.to_owned()),
-            InterruptReason::SnapshotTooOld => Ok(format!(
+    fn interrupt_error(&self, reason: InterruptReason) -> Result<SqlError, Error> {
+        let message = match reason {
+            InterruptReason::Cancelled | InterruptReason::StepQuantum => return Err(Error::Interrupted),
+            InterruptReason::Deadline => QUERY_TIMEOUT_MESSAGE.to_owned(),
+            InterruptReason::SnapshotTooOld => format!(
                 "query canceled because its snapshot was open for more than {:?}",
                 self.age_max
-            )),
-        }
+            ),
+        };
+        Ok(SqlError::with_code(ffi::SQLITE_INTERRUPT, message))
     }
 }
 
@@ -502,7 +500,7 @@ impl<'r> ReadTransaction<'r> {
     fn begin(reader: &'r Reader) -> Result<Self, StopReason> {
         match reader.run_control(ControlStatement::Begin) {
             Ok(()) => Ok(Self(reader)),
-            Err(error) => Err(StopReason::Message(error.to_string())),
+            Err(error) => Err(StopReason::Rejected(SqlError::new(error.to_string()))),
         }
     }
 }
@@ -519,12 +517,16 @@ impl Drop for ReadTransaction<'_> {
 /// Runs a statement and discards its rows.
 fn run_and_discard_rows(mut ready: ReadyStatement<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), StopReason> {
     if ready.is_write {
-        return Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned()));
+        return Err(StopReason::Rejected(write_in_query_error()));
     }
     let mut execution = ready.statement.begin();
     bindings.bind(&mut execution)?;
     while execution.step()? == StepStatus::Row {}
     Ok(())
+}
+
+fn write_in_query_error() -> SqlError {
+    SqlError::with_code(ffi::SQLITE_READONLY, WRITE_IN_QUERY_MESSAGE)
 }
 
 /// Converts a `Break` from the sink into [`StopReason::SinkClosed`].

@@ -196,13 +196,15 @@ impl<'a> Engine<'a> {
         }
     }
 
-    /// Applies the `wanted` settings to the connection. SQLite automatically re-prepares cached statements that depend
-    /// on a changed setting.
+    /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
         if current == wanted {
             return Ok(());
         }
+        // SQLite would recompile a cached statement while running it. An error would then not count as a prepare error,
+        // unlike on a replica that has not cached the statement (invariant D3).
+        self.cached_connection.clear_cache();
         for setting in Setting::ALL {
             let on = wanted.has(setting);
             if current.has(setting) != on {
@@ -344,10 +346,7 @@ impl<'a> Engine<'a> {
                 return Ok(Some(SqlError::new(message)));
             }
             if !limits::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
-                return Err(SqlError {
-                    code: rusqlite::ffi::SQLITE_NOMEM,
-                    message: "out of memory".to_owned(),
-                });
+                return Err(SqlError::with_code(rusqlite::ffi::SQLITE_NOMEM, "out of memory"));
             }
             let view = match flags.has(StatementFlags::CREATE_VIEW) {
                 true => limits::find_too_deep_view(connection)?,

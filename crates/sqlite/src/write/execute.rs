@@ -110,8 +110,6 @@ pub struct RetryState {
 /// retry resumes from.
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
-    /// SQLite's primary result code.
-    pub(crate) code: i32,
     counters: ChangeCounters,
     usage: ResourceUsage,
     settings: EnabledSettings,
@@ -311,12 +309,9 @@ impl<'a> EntryExecutor<'a> {
             }
             (true, false) if self.is_in_transaction => {
                 self.rollback_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
-                Some(WriteReply::failed(MISSING_COMMIT_MESSAGE, ""))
+                Some(SqlError::new(MISSING_COMMIT_MESSAGE).into())
             }
-            (true, false) => {
-                let violation = self.release_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
-                violation.map(|error| WriteReply::failed(error.message, ""))
-            }
+            (true, false) => self.release_savepoint(&ENTRY_SAVEPOINT, self.flags)?.map(WriteReply::from),
         };
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
@@ -377,7 +372,8 @@ impl<'a> EntryExecutor<'a> {
 
     /// Restores a unit's result and execution state from an earlier attempt.
     fn restore_unit(&mut self, unit_result: &RolledBackUnit) -> Result<(), Error> {
-        self.effect_hash.add_error(unit_result.code);
+        let code = unit_result.outcome.error().map_or(0, SqlError::primary_code);
+        self.effect_hash.add_error(code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
         self.engine.context.restore_usage(&unit_result.usage);
@@ -410,13 +406,9 @@ impl<'a> EntryExecutor<'a> {
         result: Result<StatementOutput, StatementFailure>,
         started_at: Instant,
     ) -> RolledBackUnit {
-        let (code, kind) = match result {
-            Ok(output) => (0, output.outcome),
-            Err(failure) => (failure.error.primary_code(), failure.into_outcome()),
-        };
+        let kind = result.map_or_else(StatementFailure::into_outcome, |output| output.outcome);
         RolledBackUnit {
             outcome: make_timed_result(kind, started_at),
-            code,
             counters: self.counters(),
             usage: self.engine.context.usage(),
             settings: self.engine.context.settings(),
@@ -782,10 +774,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
         if let Some(reason) = self.exceeded_limit() {
-            return Ok(Some(SqlError {
-                code: SQLITE_INTERRUPT,
-                message: reason.to_owned(),
-            }));
+            return Ok(Some(SqlError::with_code(SQLITE_INTERRUPT, reason)));
         }
         if context.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
@@ -828,10 +817,7 @@ impl<'a> EntryExecutor<'a> {
 
     fn deferred_violation_error(&self) -> Option<SqlError> {
         fault!(DeferredForeignKey, return None);
-        connection::has_deferred_violations(self.engine.connection()).then(|| SqlError {
-            code: SQLITE_CONSTRAINT_FOREIGNKEY,
-            message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
-        })
+        connection::has_deferred_violations(self.engine.connection()).then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
     }
 
     /// Releases a savepoint. If a deferred foreign key is violated or a virtual table cannot write its changes, rolls
@@ -901,8 +887,8 @@ impl From<SqlError> for StatementFailure {
 impl StatementFailure {
     pub(super) fn into_outcome(self) -> OutcomeKind {
         match self.partial_rows {
-            Some(partial_rows) => OutcomeKind::Rows(partial_rows.into_result_set(Some(self.error.message))),
-            None => OutcomeKind::Error(self.error.message),
+            Some(partial_rows) => OutcomeKind::Rows(partial_rows.into_result_set(Some(self.error))),
+            None => OutcomeKind::Error(self.error),
         }
     }
 }

@@ -29,7 +29,7 @@ use crate::system_tables::{self, ReplicaState};
 use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT, RolledBackUnit,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT,
     Savepoint, SavepointPolicy, UnitOutcome,
 };
 
@@ -91,34 +91,11 @@ pub(crate) struct ScriptRun<'a> {
     allows_application_tables: bool,
 }
 
-/// Why a dump was aborted.
-enum DumpAbort {
-    /// A statement failed.
-    Failed(SqlError),
-    /// A statement failed, and SQLite rolled back the whole transaction.
-    RolledBack(Box<RolledBackUnit>),
-}
-
 /// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
-type DumpStepResult = Result<Result<(), DumpAbort>, Error>;
-
-impl DumpAbort {
-    /// Appends `location`, e.g. ` (line 4)`, to the error message.
-    fn with_location(mut self, location: &str) -> Self {
-        match &mut self {
-            Self::Failed(error) => error.message.push_str(location),
-            Self::RolledBack(unit_result) => {
-                if let Some(OutcomeKind::Error(message)) = &mut unit_result.outcome.kind {
-                    message.push_str(location);
-                }
-            }
-        }
-        self
-    }
-}
+type DumpStepResult = Result<Result<(), SqlError>, Error>;
 
 fn abort_with(message: &str) -> DumpStepResult {
-    Ok(Err(DumpAbort::Failed(SqlError::new(message))))
+    Ok(Err(SqlError::new(message)))
 }
 
 impl<'a> ScriptRun<'a> {
@@ -155,18 +132,14 @@ impl<'a> ScriptRun<'a> {
         drop(length_guard);
         let result = match result {
             Ok(()) => self.validate_and_release()?,
-            Err(abort) => Err(abort),
+            Err(error) => Err(error),
         };
         let error = match result {
             Ok(()) => None,
-            Err(DumpAbort::RolledBack(unit_result)) => {
-                let error = SqlError {
-                    code: unit_result.code,
-                    message: error_message(unit_result.outcome),
-                };
+            Err(error) if self.engine.is_rolled_back() => {
                 return Ok(ScriptOutcome::RolledBack(self.build_result(Some(error))));
             }
-            Err(DumpAbort::Failed(error)) => {
+            Err(error) => {
                 self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
                 self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
                 self.engine
@@ -196,7 +169,7 @@ impl<'a> ScriptRun<'a> {
                         DumpReadError::Io(source) => return Err(Error::io("read the dump")(source)),
                     };
                     let message = format!("{message}{}", parser.error_suffix());
-                    return Ok(Err(DumpAbort::Failed(SqlError { code, message })));
+                    return Ok(Err(SqlError::with_code(code, message)));
                 }
             };
             self.seed = self.seed.wrapping_add(1);
@@ -207,8 +180,9 @@ impl<'a> ScriptRun<'a> {
                     self.run_directive(directive)?
                 }
             };
-            if let Err(abort) = result {
-                return Ok(Err(abort.with_location(&parser.error_suffix())));
+            if let Err(mut error) = result {
+                error.message.push_str(&parser.error_suffix());
+                return Ok(Err(error));
             }
         }
         if self.is_in_transaction {
@@ -244,13 +218,13 @@ impl<'a> ScriptRun<'a> {
         executor.store_counters();
         (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
         let effect = executor.effect_hash.finish();
-        let outcome = executor.outcomes.pop();
-        match unit {
-            UnitOutcome::RolledBack(unit_result) => return Ok(Err(DumpAbort::RolledBack(unit_result))),
-            UnitOutcome::Failed | UnitOutcome::NeedsSavepoints => {
-                return abort_with(&outcome.map(error_message).unwrap_or_default());
-            }
-            UnitOutcome::Done => {}
+        let outcome = match unit {
+            UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),
+            UnitOutcome::NeedsSavepoints => return abort_with(""),
+            UnitOutcome::Done | UnitOutcome::Failed => executor.outcomes.pop(),
+        };
+        if let Some(error) = outcome.as_ref().and_then(StatementResult::error) {
+            return Ok(Err(error.clone()));
         }
         self.state.effect = effect;
         self.last_result = outcome;
@@ -343,7 +317,7 @@ impl<'a> ScriptRun<'a> {
             system_tables::run_statement(cached_connection, FORCE_SCHEMA_PARSE_SQL, &[])
         });
         if let Err(error) = read {
-            return Ok(Err(DumpAbort::Failed(error)));
+            return Ok(Err(error));
         }
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
         self.flags = self.flags.union(StatementFlags::SCHEMA);
@@ -362,12 +336,12 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         if let Some(error) = executor.validate_success(self.flags, false)? {
-            return Ok(Err(DumpAbort::Failed(error)));
+            return Ok(Err(error));
         }
         if self.flags.has(StatementFlags::VIRTUAL)
             && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
         {
-            return Ok(Err(DumpAbort::Failed(error)));
+            return Ok(Err(error));
         }
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
@@ -391,7 +365,7 @@ impl<'a> ScriptRun<'a> {
         if let Some(reason) = self.engine.context.take_denial_reason() {
             error.message = reason.to_owned();
         }
-        Ok(Err(DumpAbort::Failed(error)))
+        Ok(Err(error))
     }
 
     fn current_counters_outcome(&self) -> OutcomeKind {
@@ -412,7 +386,7 @@ impl<'a> ScriptRun<'a> {
         effect_hash.add_error(error.primary_code());
         self.state.effect = self.initial_effect;
         ExecutedEntry {
-            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error.message)))),
+            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error)))),
             effect: effect_hash.finish(),
         }
     }
@@ -423,15 +397,6 @@ fn build_reply(outcome: Option<StatementResult>) -> WriteReply {
         outcomes: outcome.into_iter().collect(),
         error: None,
         index: 0,
-    }
-}
-
-/// Returns the message of a failed statement.
-fn error_message(outcome: StatementResult) -> String {
-    match outcome.kind {
-        Some(OutcomeKind::Error(message)) => message,
-        Some(OutcomeKind::Rows(rows)) => rows.error.unwrap_or_default(),
-        Some(OutcomeKind::Changes(_)) | None => String::new(),
     }
 }
 

@@ -193,22 +193,14 @@ impl TransactionRun {
         self.flags = executor.flags;
         self.ticks_left = Some(left - granted.saturating_sub(budget.ticks_left()));
         self.read_steps += summary.read_steps;
-        let (kind, error_code) = match outcome {
-            Ok(output) => (output.outcome, None),
-            Err(failure) => {
-                let code = failure.error.code;
-                (failure.into_outcome(), Some(code))
-            }
-        };
-        let mut result = StatementResult::new(kind);
-        let is_node_local = summary.is_node_local && error_code.is_none();
-        let digest = result_digest(&result, error_code, &self.state, is_node_local);
+        let is_node_local = summary.is_node_local && outcome.is_ok();
+        let mut result = StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
+        let digest = result_digest(&result, &self.state, is_node_local);
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let has_timed_out = statement.steps_max > 0 && budget.is_out_of_steps();
         Ok(TransactionStepOutcome {
             client_result: ForkStatementResult {
                 result,
-                error_code,
                 digest,
                 can_skip: !summary.must_replay,
                 requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
@@ -228,7 +220,6 @@ impl TransactionRun {
 /// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
 fn result_digest(
     result: &StatementResult,
-    error_code: Option<i32>,
     state: &ReplicaState,
     is_node_local: bool,
 ) -> [u8; 16] {
@@ -236,7 +227,6 @@ fn result_digest(
     if !is_node_local {
         hash.update(&result.encode_to_vec());
     }
-    hash.update(&error_code.unwrap_or_default().to_le_bytes());
     // `total_changes` is excluded because it includes rows changed by triggers and cascades, which the client never
     // saw.
     for counter in [state.last_rowid, state.changes] {
@@ -247,10 +237,7 @@ fn result_digest(
 
 /// Returns the error that COMMIT would fail with if a deferred foreign key is currently violated.
 pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlError> {
-    connection::has_deferred_violations(connection).then(|| SqlError {
-        code: SQLITE_CONSTRAINT_FOREIGNKEY,
-        message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
-    })
+    connection::has_deferred_violations(connection).then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
 }
 
 impl<'a> EntryExecutor<'a> {
@@ -265,7 +252,7 @@ impl<'a> EntryExecutor<'a> {
         if AlterColumn::parse(sql).is_some() {
             summary.record_statement(StatementFlags::SCHEMA, false, false);
             if summary.is_read_only {
-                return Ok(Err(SqlError::new(READ_ONLY_MESSAGE).into()));
+                return Ok(Err(SqlError::with_code(SQLITE_READONLY, READ_ONLY_MESSAGE).into()));
             }
             let mut savepoint = UnitSavepoint::default();
             if let Some(output) = self.alter_column(sql, false, &mut savepoint)? {
@@ -423,10 +410,7 @@ impl<'a> EntryExecutor<'a> {
 /// `is_forbidden_write`.
 fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbidden_write: bool) -> Option<SqlError> {
     if is_forbidden_write {
-        return Some(SqlError {
-            code: SQLITE_READONLY,
-            message: READ_ONLY_MESSAGE.to_owned(),
-        });
+        return Some(SqlError::with_code(SQLITE_READONLY, READ_ONLY_MESSAGE));
     }
     let is_control = flags.is_transaction_control() && !is_explain;
     is_control.then(|| {

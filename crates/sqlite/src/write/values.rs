@@ -15,7 +15,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use command::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementResult, Value, WriteReply};
 use command::rows::{CellRef, Columns};
-use rusqlite::ffi::SQLITE_TOOBIG;
+use rusqlite::ffi::{SQLITE_RANGE, SQLITE_TOOBIG};
 
 use crate::ffi::statement::{Execution, SqlError};
 use crate::limits;
@@ -70,7 +70,7 @@ impl<'v> Bindings<'v> {
         let has_invalid_name =
             |value: &&Parameter| value.name.chars().next().is_some_and(|first| !first.is_alphabetic());
         if let Some(value) = values.iter().find(has_invalid_name) {
-            return Err(SqlError::new(format!(
+            return Err(SqlError::with_code(SQLITE_RANGE, format!(
                 "name {:?} does not begin with a letter",
                 value.name
             )));
@@ -99,7 +99,7 @@ impl<'v> Bindings<'v> {
                 ReportedCount::Supplied => self.values.len(),
             };
             let hint = if self.values.is_empty() { NO_VALUES_HINT } else { "" };
-            return Err(SqlError::new(format!(
+            return Err(SqlError::with_code(SQLITE_RANGE, format!(
                 "not enough args to execute query: want {required} got {got}{hint}"
             )));
         }
@@ -161,7 +161,7 @@ pub fn parameter_as_cell(parameter: &Parameter) -> CellRef<'_> {
 /// Returns the error for an unbound parameter. SQLite would silently use NULL, which would hide a mistyped name.
 fn unbound_parameter_error<'v>(target: &impl Bind<'v>, index: usize) -> SqlError {
     let name = target.parameter_name(index);
-    SqlError::new(if name.starts_with(PARAMETER_PREFIXES) {
+    SqlError::with_code(SQLITE_RANGE, if name.starts_with(PARAMETER_PREFIXES) {
         format!("parameter {name} has no value: send null to bind NULL")
     } else {
         format!("parameter {index} has no value: positional values must come before named values")
@@ -239,9 +239,9 @@ impl CollectedRows {
         !self.rows.is_empty()
     }
 
-    /// Converts the buffered rows into a result set. `error` is the message of a failure that occurred after these rows
+    /// Converts the buffered rows into a result set. `error` is a failure that occurred after these rows
     /// were returned.
-    pub(crate) fn into_result_set(self, error: Option<String>) -> ResultSet {
+    pub(crate) fn into_result_set(self, error: Option<SqlError>) -> ResultSet {
         let columns = self.columns.unwrap_or_default();
         ResultSet {
             names: columns.names.clone(),
@@ -272,11 +272,11 @@ pub fn reply_bytes(reply: &WriteReply) -> usize {
 pub fn result_bytes(result: &StatementResult) -> usize {
     let rows = match &result.kind {
         Some(OutcomeKind::Rows(rows)) => rows,
-        Some(OutcomeKind::Error(message)) => return message.len(),
+        Some(OutcomeKind::Error(error)) => return error.message.len(),
         Some(OutcomeKind::Changes(_)) | None => return 0,
     };
     let cells = rows.rows.iter().flat_map(|row| &row.cells);
-    let strings = rows.names.iter().chain(&rows.types).chain(&rows.error);
+    let strings = rows.names.iter().chain(&rows.types).chain(rows.error.iter().map(|error| &error.message));
     cells
         .map(|cell| cell_memory_bytes(&cell.into()) as usize)
         .sum::<usize>()
@@ -284,10 +284,7 @@ pub fn result_bytes(result: &StatementResult) -> usize {
 }
 
 fn reply_too_large_error() -> SqlError {
-    SqlError {
-        code: SQLITE_TOOBIG,
-        message: REPLY_TOO_LARGE_MESSAGE.to_owned(),
-    }
+    SqlError::with_code(SQLITE_TOOBIG, REPLY_TOO_LARGE_MESSAGE)
 }
 
 fn cell_memory_bytes(cell: &CellRef<'_>) -> u64 {

@@ -313,7 +313,7 @@ impl DatabaseWriter {
                 }
                 Err(error) => {
                     effect_hash.add_error(error.primary_code());
-                    OutcomeKind::Error(error.message)
+                    OutcomeKind::Error(error)
                 }
             };
             outcomes.push(StatementResult::new(kind));

@@ -623,7 +623,7 @@ fn error_message(reply: WriteReply) -> Option<String> {
     let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);
     match (reply.error, outcome) {
         (Some(failure), _) => Some(failure.message),
-        (None, Some(OutcomeKind::Error(message))) => Some(message),
+        (None, Some(OutcomeKind::Error(error))) => Some(error.message),
         (None, _) => None,
     }
 }

@@ -28,7 +28,7 @@ use command::request::{
 use net::BoxFuture;
 use prost::Message;
 use sqlite::limits::MemoryReservation;
-use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, ForkStatementLimits, result_bytes};
+use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, ForkStatementLimits, SqlError, result_bytes};
 use tokio::time::Instant;
 
 use crate::apply::transaction::ABORTED_CODE;
@@ -77,8 +77,8 @@ pub enum CommitOutcome {
     Aborted,
     /// The COMMIT is so old that its outcome is no longer stored.
     Unknown,
-    /// A deferred foreign key constraint is violated. Contains SQLite's error message. The transaction remains open.
-    ForeignKeyViolation(String),
+    /// A deferred foreign key constraint is violated. The transaction remains open.
+    ForeignKeyViolation(SqlError),
 }
 
 /// An open transaction. Dropping it rolls it back.
@@ -430,7 +430,7 @@ impl InteractiveTransaction {
                 Phase::Open(state) => {
                     if let Err(violation) = state.fork.check_deferred_foreign_keys() {
                         self.phase = Phase::Open(state);
-                        return Ok(CommitOutcome::ForeignKeyViolation(violation.message));
+                        return Ok(CommitOutcome::ForeignKeyViolation(violation));
                     }
                     // In a read-only transaction, a rejected write still sets `has_written`. Such a transaction must
                     // not reach the log, because the replicas would execute the write.
@@ -554,7 +554,7 @@ impl TransactionState {
     ) -> Result<StatementResult, String> {
         if self.has_rolled_back {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
-            return Ok(StatementResult::new(OutcomeKind::Error(message)));
+            return Ok(StatementResult::new(OutcomeKind::Error(SqlError::new(message))));
         }
         let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
         let sql = statement.statement.get_or_insert_default();

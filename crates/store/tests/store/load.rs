@@ -184,7 +184,7 @@ async fn loaded_sql_runs_atomically_on_every_node() {
         LoadFormat::Sql,
     )
     .await;
-    let Some(OutcomeKind::Error(message)) = &failed.outcomes[0].kind else {
+    let Some(OutcomeKind::Error(sqlite::SqlError { message, .. })) = &failed.outcomes[0].kind else {
         panic!("{failed:?}");
     };
     assert_eq!(message, "no such table: nobody");

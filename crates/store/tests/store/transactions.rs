@@ -134,7 +134,7 @@ async fn read_only_transaction_rejects_writes_but_can_commit() {
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
     let rejected = reading.run(write, RequestKind::Execute, TIMEOUT).await.expect("open");
     assert!(
-        matches!(&rejected[0].kind, Some(OutcomeKind::Error(text)) if text.contains("readonly")),
+        matches!(&rejected[0].kind, Some(OutcomeKind::Error(error)) if error.code == command::error::SQLITE_READONLY),
         "{rejected:?}"
     );
     let committed = reading.commit(make_commit_key("reading"), TIMEOUT).await;

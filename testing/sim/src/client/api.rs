@@ -255,7 +255,7 @@ fn reply_from_envelope(envelope: &Envelope, index: u64) -> WriteReply {
 
 fn statement_result_from_json(result: &Json) -> StatementResult {
     let kind = if let Some(error) = result.get("error") {
-        OutcomeKind::Error(error.as_str().unwrap_or_default().to_owned())
+        OutcomeKind::Error(sqlite::SqlError::new(error.as_str().unwrap_or_default()))
     } else if result.get("columns").is_some() {
         let row = |row: &Vec<Json>| Row {
             cells: row

@@ -57,8 +57,8 @@ impl RowSink for RowCollector {
     }
 
     fn end(&mut self, end: ResultEnd, _elapsed: Duration) -> ControlFlow<()> {
-        if let ResultEnd::Failed(text) = end {
-            self.failure = Some(text);
+        if let ResultEnd::Failed(error) = end {
+            self.failure = Some(error.message);
         }
         ControlFlow::Continue(())
     }

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError};
 use command::request::{
     Cell, ClientKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row, Statement as Text,
     StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
@@ -69,14 +70,14 @@ pub enum EntryResult {
 
 /// A statement's error, and any rows that it returned before failing.
 struct StatementError {
-    message: String,
+    error: SqlError,
     partial_rows: Option<ResultSet>,
 }
 
 impl From<rusqlite::Error> for StatementError {
     fn from(error: rusqlite::Error) -> StatementError {
         StatementError {
-            message: error_message(error),
+            error: to_sql_error(error),
             partial_rows: None,
         }
     }
@@ -198,7 +199,7 @@ impl ReferenceDatabase {
             let is_unfinished = outcome.is_ok() && !self.connection.is_autocommit();
             self.roll_back();
             return match is_unfinished {
-                true => OutcomeKind::Error(UNFINISHED_TRANSACTION_ERROR.to_owned()),
+                true => OutcomeKind::Error(SqlError::new(UNFINISHED_TRANSACTION_ERROR)),
                 false => outcome.unwrap_or_else(error_outcome),
             };
         }
@@ -219,7 +220,7 @@ impl ReferenceDatabase {
     fn run_sql(&self, text: &Text, kind: RequestKind) -> Result<OutcomeKind, StatementError> {
         if is_forbidden(&text.sql) {
             return Err(StatementError {
-                message: REJECTED_PLACEHOLDER.to_owned(),
+                error: SqlError::new(REJECTED_PLACEHOLDER),
                 partial_rows: None,
             });
         }
@@ -259,7 +260,7 @@ impl ReferenceDatabase {
             self.changes
                 .set(i64::try_from(self.connection.changes()).unwrap_or(i64::MAX));
         }
-        let to_rows = |statement: &Statement<'_>, error: Option<String>| ResultSet {
+        let to_rows = |statement: &Statement<'_>, error: Option<SqlError>| ResultSet {
             names: statement.columns().map(|column| column.name().to_owned()).collect(),
             types: statement
                 .columns()
@@ -271,10 +272,10 @@ impl ReferenceDatabase {
         match (ended, kind) {
             (Err(error), RequestKind::Request) if is_readonly && !rows.is_empty() => Err(StatementError {
                 partial_rows: Some(to_rows(statement, Some(error.clone()))),
-                message: error,
+                error,
             }),
-            (Err(message), _) => Err(StatementError {
-                message,
+            (Err(error), _) => Err(StatementError {
+                error,
                 partial_rows: None,
             }),
             (Ok(()), RequestKind::Request) if has_columns || is_readonly => {
@@ -309,7 +310,7 @@ impl ReferenceDatabase {
         let mut outcome = self.run_statement(statement, kind);
         if outcome.is_ok() && self.other_table_rows(table) != before {
             outcome = Err(StatementError {
-                message: REJECTED_PLACEHOLDER.to_owned(),
+                error: SqlError::new(REJECTED_PLACEHOLDER),
                 partial_rows: None,
             });
         }
@@ -400,7 +401,7 @@ impl ReferenceDatabase {
 pub fn query(connection: &Connection, sql: &str) -> Result<Vec<Row>, String> {
     let mut rows = Vec::new();
     let mut statement = connection.prepare(sql).map_err(error_message)?;
-    collect_rows(&mut statement, &mut rows)?;
+    collect_rows(&mut statement, &mut rows).map_err(|error| error.message)?;
     Ok(rows)
 }
 
@@ -421,6 +422,11 @@ fn error_message(error: rusqlite::Error) -> String {
     }
 }
 
+fn to_sql_error(error: rusqlite::Error) -> SqlError {
+    let code = error.sqlite_error().map_or(SQLITE_ERROR, |error| error.extended_code);
+    SqlError::with_code(code, error_message(error))
+}
+
 fn next_statement<'c>(statements: &mut Batch<'c, '_>) -> Result<Option<Statement<'c>>, StatementError> {
     Ok(rusqlite::fallible_iterator::FallibleIterator::next(statements)?)
 }
@@ -431,10 +437,10 @@ fn bind_parameters(statement: &mut Statement<'_>, values: &[Parameter]) -> Resul
     if values.len() < wanted {
         let advice = if values.is_empty() { NO_VALUES_HINT } else { "" };
         return Err(StatementError {
-            message: format!(
+            error: SqlError::with_code(SQLITE_RANGE, format!(
                 "not enough args to execute query: want {wanted} got {}{advice}",
                 values.len()
-            ),
+            )),
             partial_rows: None,
         });
     }
@@ -456,7 +462,7 @@ fn bind_parameters(statement: &mut Statement<'_>, values: &[Parameter]) -> Resul
 }
 
 /// Steps a statement to completion and collects its rows.
-fn collect_rows(statement: &mut Statement<'_>, into: &mut Vec<Row>) -> Result<(), String> {
+fn collect_rows(statement: &mut Statement<'_>, into: &mut Vec<Row>) -> Result<(), SqlError> {
     let columns = statement.column_count();
     let mut rows = statement.raw_query();
     loop {
@@ -466,11 +472,11 @@ fn collect_rows(statement: &mut Statement<'_>, into: &mut Vec<Row>) -> Result<()
                 let columns = row.as_ref().column_count().max(columns);
                 let cells = (0..columns).map(|column| row.get_ref(column).map(to_cell));
                 into.push(Row {
-                    cells: cells.collect::<rusqlite::Result<_>>().map_err(error_message)?,
+                    cells: cells.collect::<rusqlite::Result<_>>().map_err(to_sql_error)?,
                 });
             }
             Ok(None) => return Ok(()),
-            Err(error) => return Err(error_message(error)),
+            Err(error) => return Err(to_sql_error(error)),
         }
     }
 }
@@ -489,7 +495,7 @@ fn to_cell(value: ValueRef<'_>) -> Cell {
 fn error_outcome(error: StatementError) -> OutcomeKind {
     match error.partial_rows {
         Some(rows) => OutcomeKind::Rows(rows),
-        None => OutcomeKind::Error(error.message),
+        None => OutcomeKind::Error(error.error),
     }
 }
 

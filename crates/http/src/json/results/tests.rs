@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use command::error::SqlError;
 use CellRef::{Blob, Integer, Null, Real, Text};
 use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
@@ -235,7 +236,7 @@ fn encodes_failed_statements() {
         let mut results = ResultsWriter::new(style, shape);
         assert!(
             results
-                .end(ResultEnd::Failed("no such table: pets".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("no such table: pets")), Duration::ZERO)
                 .is_continue()
         );
         finish_to_string(results, &ResponseTail::default())
@@ -272,7 +273,7 @@ fn failure_before_any_output_is_sent_leaves_only_the_error() {
         assert!(results.row(&[Integer(2)]).is_continue());
         assert!(
             results
-                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("broke")), Duration::ZERO)
                 .is_continue()
         );
         assert_eq!(finish_to_string(results, &ResponseTail::default()), expected);
@@ -334,7 +335,7 @@ fn zero_counters_are_omitted_from_write_results() {
         make_write_result(1, 0),
         make_write_result(0, 3),
         make_write_result(-5, 1),
-        make_result(OutcomeKind::Error("UNIQUE constraint failed: pet.id".to_owned())),
+        make_result(OutcomeKind::Error(SqlError::new("UNIQUE constraint failed: pet.id"))),
     ];
     assert_eq!(
         encode_reply(PLAIN_STYLE, outcomes, &ResponseTail::default()),
@@ -357,7 +358,7 @@ fn encodes_a_mixed_request_in_associative_form() {
     let outcomes = vec![
         make_write_result(3, 1),
         make_result(OutcomeKind::Rows(rows)),
-        make_result(OutcomeKind::Error("no such table: nowhere".to_owned())),
+        make_result(OutcomeKind::Error(SqlError::new("no such table: nowhere"))),
     ];
     assert_eq!(
         encode_reply(ASSOCIATIVE_STYLE, outcomes, &ResponseTail::default()),
@@ -540,7 +541,7 @@ fn failure_after_rows_are_sent_closes_the_arrays() {
         assert!(results.row(&[Integer(1)]).is_continue());
         assert!(
             results
-                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("broke")), Duration::ZERO)
                 .is_continue()
         );
         assert_eq!(concatenate_chunks(results), expected);

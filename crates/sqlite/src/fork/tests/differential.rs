@@ -131,7 +131,7 @@ fn replay_on_plain_sqlite(
     // Plain SQLite would generate a different random number, so replace `random()` with the value that the fork
     // returned.
     let random_value = format_result(fork_result);
-    let random_value = match fork_result.error_code {
+    let random_value = match fork_result.result.error() {
         Some(_) => "0",
         None => random_value.trim_matches(['[', ']']),
     };
@@ -262,7 +262,7 @@ impl ExecutedStatement {
         let updates_change_count = ["INSERT", "UPDATE", "DELETE"]
             .iter()
             .any(|word| self.sql.starts_with(word));
-        let updates_change_count = updates_change_count && self.result.error_code.is_none();
+        let updates_change_count = updates_change_count && self.result.result.error().is_none();
         results_match(&self.sql, &self.result, &expected)
             && !connection.is_autocommit()
             && connection.last_insert_rowid() == self.counters.last_insert_rowid

@@ -31,7 +31,7 @@ impl RowSink for ErrorCollector {
 
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         if let ResultEnd::Failed(text) = end {
-            self.0.push(text);
+            self.0.push(text.message);
         }
         ControlFlow::Continue(())
     }

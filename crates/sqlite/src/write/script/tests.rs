@@ -93,7 +93,7 @@ fn format_reply(reply: &WriteReply) -> String {
         [] => "nothing".to_owned(),
         [outcome] => match outcome.kind.as_ref().unwrap() {
             OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
-            OutcomeKind::Error(message) => message.clone(),
+            OutcomeKind::Error(error) => error.message.clone(),
             OutcomeKind::Rows(_) => "rows".to_owned(),
         },
         several => panic!("{several:?}"),

@@ -160,7 +160,7 @@ fn without_timings(mut reply: WriteReply) -> WriteReply {
 
 fn first_statement_error(reply: &WriteReply) -> Option<&str> {
     reply.outcomes.iter().find_map(|outcome| match &outcome.kind {
-        Some(OutcomeKind::Error(text)) => Some(text.as_str()),
+        Some(OutcomeKind::Error(error)) => Some(error.message.as_str()),
         Some(OutcomeKind::Rows(_) | OutcomeKind::Changes(_)) | None => None,
     })
 }

@@ -369,7 +369,7 @@ fn long_error_messages_are_truncated() {
         ));
         assert_eq!(reply.outcomes.len(), count);
         for outcome in reply.outcomes {
-            let Some(command::request::OutcomeKind::Error(message)) = outcome.kind else {
+            let Some(command::request::OutcomeKind::Error(crate::SqlError { message, .. })) = outcome.kind else {
                 panic!("no error")
             };
             assert!(
