@@ -79,6 +79,7 @@ impl CdcSender {
         let filter = config.table_filter.clone();
         let view = ChangeView {
             tables: Box::new(move |table| filter.as_ref().is_none_or(|filter| filter.is_match(table))),
+            is_filtered: true,
             includes_schema: false,
             row_ids_only: config.row_ids_only,
         };

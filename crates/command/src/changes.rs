@@ -60,7 +60,7 @@ pub struct Change {
     /// The kind of the change.
     #[prost(enumeration = "ChangeKind", tag = "1")]
     pub kind: i32,
-    /// Index of the row's table in [`ChangeGroup::tables`].
+    /// Index of the affected table in [`ChangeGroup::tables`].
     #[prost(uint32, tag = "2")]
     pub table: u32,
     /// The rowid before the change; 0 if there is none.
@@ -92,6 +92,18 @@ pub enum ChangeKind {
     Delete = 2,
     /// The schema changed.
     Schema = 3,
+    /// The preceding schema change altered, renamed or dropped this table. The change has no values.
+    Redefined = 4,
+    /// The preceding schema change gave this name to a table whose rows were reported under another name. The change
+    /// has no values.
+    Renamed = 5,
+}
+
+impl ChangeKind {
+    /// Returns whether the change inserts, updates or deletes a row.
+    pub fn is_row(self) -> bool {
+        matches!(self, Self::Insert | Self::Update | Self::Delete)
+    }
 }
 
 // Protobuf field numbers in `ChangeGroup`, `Change` and `Cell`. They must match the `prost` attributes of those types.

@@ -465,6 +465,10 @@ impl LiveQueryRunner {
                 _ => {}
             }
         }
+        // A query that opens no table depends on something that is not captured, e.g. `PRAGMA user_version`.
+        if pages.is_empty() {
+            return None;
+        }
         let mut tables = BTreeSet::new();
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;

@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::check::{self, CheckDepth, IntegrityReport};
 use crate::error::Error;
-use crate::ffi::statement::SqlError;
+use crate::ffi::statement::to_sql_error;
 use crate::generations::Generation;
 use crate::open::{self, DatabaseOptions};
 use crate::read::pool::ReaderPool;
@@ -233,7 +233,7 @@ impl ContentSnapshot {
             }),
             Err(error) => {
                 self.snapshot_guard.check_limits()?;
-                let error = SqlError::from(error);
+                let error = to_sql_error(error);
                 // `SQLITE_CORRUPT` can come from a virtual table as well as from a corrupt page. Both cases count as
                 // corruption here, because the error came from the integrity check and not from a user's statement.
                 if error.primary_code() == ffi::SQLITE_CORRUPT {

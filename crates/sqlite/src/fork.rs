@@ -132,9 +132,6 @@ struct PoolState {
     open: usize,
     /// The snapshots of open forks, which [`ForkPool::abort_before`] searches.
     snapshots: Vec<Weak<ForkSnapshot>>,
-    /// Incremented by [`ForkPool::invalidate_connections`]. A connection that was opened before the latest increment is
-    /// not reused.
-    epoch: u64,
 }
 
 impl ForkPool {
@@ -204,14 +201,6 @@ impl ForkPool {
         outdated.map(|snapshot| snapshot.abort()).count()
     }
 
-    /// Invalidates all pooled connections. Call this after ANALYZE, because the connections would otherwise keep
-    /// planning queries with the old statistics.
-    pub fn invalidate_connections(&self) {
-        // The apply thread calls this method and must not be delayed, so the stale connections are closed later, when
-        // the next fork is opened.
-        self.state.lock().epoch += 1;
-    }
-
     /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Call
     /// this every few seconds.
     pub fn close_unused_connections(&self) {
@@ -232,26 +221,25 @@ impl ForkPool {
     }
 
     /// Takes an idle connection that was opened on the current database generation with the currently enabled
-    /// extensions, and that has not been invalidated. Closes any stale connections that it finds first.
+    /// extensions. Closes any stale connections that it finds first.
     fn take_idle(&self) -> Option<ForkConnection> {
         let generation = self.readers.generation().number();
         let revision = self.database.extensions.revision();
         loop {
-            let (idle, epoch) = {
+            let idle = {
                 let mut state = self.state.lock();
                 let idle = state.idle.pop()?;
                 state.idle_min = state.idle_min.min(state.idle.len());
-                (idle, state.epoch)
+                idle
             };
-            if idle.generation.number() == generation && idle.extensions_revision == revision && idle.epoch == epoch {
+            if idle.generation.number() == generation && idle.extensions_revision == revision {
                 return Some(idle);
             }
         }
     }
 
     fn open_connection(&self) -> Result<ForkConnection, Error> {
-        let epoch = self.state.lock().epoch;
-        ForkConnection::open(self.readers.generation(), &self.database, epoch)
+        ForkConnection::open(self.readers.generation(), &self.database)
     }
 }
 
@@ -270,13 +258,7 @@ impl ForkSlot {
     }
 
     fn return_connection(&self, connection: ForkConnection) {
-        let mut state = self.0.lock();
-        if state.epoch == connection.epoch {
-            state.idle.push(connection);
-        } else {
-            drop(state);
-            drop(connection);
-        }
+        self.0.lock().idle.push(connection);
     }
 }
 
@@ -294,17 +276,16 @@ struct ForkConnection {
     /// The read connection on which the next snapshot is taken, or `None` while a [`ForkSnapshot`] owns that
     /// connection.
     reader: Option<CachedConnection>,
-    /// The schema version that the connection has cached, or `None` if a transaction may have changed the schema.
+    /// The version of the schema and the statistics that the connection has cached, or `None` if a transaction may have
+    /// changed them.
     schema_version: Option<[u8; 4]>,
     generation: Generation,
     /// Revision of the extensions that the connection has loaded.
     extensions_revision: u64,
-    /// The value of [`PoolState::epoch`] when the connection was opened.
-    epoch: u64,
 }
 
 impl ForkConnection {
-    fn open(generation: Generation, options: &DatabaseOptions, epoch: u64) -> Result<Self, Error> {
+    fn open(generation: Generation, options: &DatabaseOptions) -> Result<Self, Error> {
         let revision = options.extensions.revision();
         let path = generation.database();
         let reader = open_snapshot_reader(&path)?;
@@ -329,7 +310,6 @@ impl ForkConnection {
             schema_version: None,
             generation,
             extensions_revision: revision,
-            epoch,
         })
     }
 

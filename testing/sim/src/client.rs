@@ -549,5 +549,8 @@ pub fn first_error(reply: &WriteReply) -> Option<String> {
     if let Some(error) = &reply.error {
         return Some(error.message.clone());
     }
-    reply.outcomes.iter().find_map(|outcome| Some(outcome.error()?.message.clone()))
+    reply
+        .outcomes
+        .iter()
+        .find_map(|outcome| Some(outcome.error()?.message.clone()))
 }

@@ -261,7 +261,9 @@ impl Mirror {
 
     fn apply_change(&mut self, group: &ChangeGroup, change: &Change) -> Result<(), String> {
         let table = group.tables.get(change.table as usize);
-        let Some(table) = table.filter(|table| MIRRORED_TABLES.contains(&table.name.as_str())) else {
+        let Some(table) =
+            table.filter(|table| change.kind().is_row() && MIRRORED_TABLES.contains(&table.name.as_str()))
+        else {
             return Ok(());
         };
         let row = |cells: &[Cell]| {

@@ -213,6 +213,7 @@ impl MessageSource for ChangeSource {
         let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
         self.feed.view = ChangeView {
+            is_filtered: !requested.is_empty() || allowed.is_some(),
             includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
                 (requested.is_empty() || has(&requested, table))

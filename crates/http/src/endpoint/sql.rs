@@ -8,8 +8,8 @@
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
-use command::error::SqlError;
 use bytes::Bytes;
+use command::error::SqlError;
 use command::request::{RequestKind, Statement, WriteReply};
 use command::rows::{CellRef, ResultEnd, RowSink};
 use command::sql;

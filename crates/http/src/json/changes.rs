@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `{"index":812,"commit_timestamp":…,"events":[…]}` | rows changed |
 //! | `{"schema":813,"sql":"…"}` | the schema changed (change feed only) |
-//! | `{"reset":814}` | the whole database was replaced (change feed only) |
+//! | `{"reset":814}` | the client must reload its copy (change feed only) |
 //! | `{"gap":{"from":815,"to":820}}` | the changes of these entries are no longer retained |
 //!
 //! If a log entry produces several messages, they are numbered with `"part"`, and the final one has `"last":true`.
@@ -37,6 +37,8 @@ pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 pub struct ChangeView {
     /// Selects the visible tables.
     pub tables: TableFilter,
+    /// Whether `tables` can exclude a table.
+    pub is_filtered: bool,
     /// Whether the change feed includes schema changes.
     pub includes_schema: bool,
     /// If true, events identify rows only by rowid and omit the column values.
@@ -96,6 +98,7 @@ impl ChangeView {
     pub fn all() -> Self {
         Self {
             tables: Box::new(|_| true),
+            is_filtered: false,
             includes_schema: true,
             row_ids_only: false,
         }
@@ -117,8 +120,7 @@ impl ChangeView {
     }
 
     fn visible_rows<'g>(&'g self, group: &'g ChangeGroup) -> impl Iterator<Item = &'g Change> {
-        let is_visible =
-            |change: &&Change| change.kind() != ChangeKind::Schema && (self.tables)(table_name(group, change));
+        let is_visible = |change: &&Change| change.kind().is_row() && (self.tables)(table_name(group, change));
         group.changes.iter().filter(is_visible)
     }
 
@@ -142,7 +144,7 @@ impl ChangeView {
             ChangeKind::Insert => "INSERT",
             ChangeKind::Update => "UPDATE",
             ChangeKind::Delete => "DELETE",
-            ChangeKind::Schema => "SCHEMA",
+            ChangeKind::Schema | ChangeKind::Redefined | ChangeKind::Renamed => "SCHEMA",
         });
         json.key("table");
         json.string(table_name(group, change));
@@ -280,15 +282,19 @@ impl FeedEncoder {
             contents.push(MessageContent::Reset);
         }
         for change in &group.changes {
-            if change.kind() == ChangeKind::Schema {
-                if self.view.includes_schema {
-                    contents.push(MessageContent::Schema(&change.sql));
+            match (change.kind(), contents.last_mut()) {
+                (ChangeKind::Schema, _) if self.view.includes_schema => {
+                    contents.push(MessageContent::Schema(&change.sql))
                 }
-            } else if (self.view.tables)(table_name(group, change)) {
-                match contents.last_mut() {
-                    Some(MessageContent::Rows(rows)) => rows.push(change),
-                    _ => contents.push(MessageContent::Rows(vec![change])),
-                }
+                (ChangeKind::Schema, _) => {}
+                _ if !(self.view.tables)(table_name(group, change)) => {}
+                // The client cannot derive the table's new content, because it did not receive the schema change, or
+                // the rows that the table had under its previous name.
+                (ChangeKind::Redefined, _) if !self.view.includes_schema => contents.push(MessageContent::Reset),
+                (ChangeKind::Renamed, _) if self.view.is_filtered => contents.push(MessageContent::Reset),
+                (ChangeKind::Redefined | ChangeKind::Renamed, _) => {}
+                (_, Some(MessageContent::Rows(rows))) => rows.push(change),
+                (_, _) => contents.push(MessageContent::Rows(vec![change])),
             }
         }
         if contents.is_empty() && self.parts.is_completed_by(group) {

@@ -23,8 +23,8 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use command::error::{SqlError, code_name};
 use base64::engine::general_purpose::STANDARD;
+use command::error::{SqlError, code_name};
 use command::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::read::{CHUNK_BYTES, ENCODER_BYTES_PER_COLUMN_BYTE};
@@ -476,7 +476,9 @@ impl RowSink for ResultsWriter {
             (Some(mut element), end) => match (element.error.take(), end) {
                 (None, ResultEnd::Complete) => self.close_successful_element(element, elapsed),
                 (Some(message), _) => self.close_failed_element(element, &message, 0, elapsed),
-                (None, ResultEnd::Failed(SqlError { code, message, .. })) => self.close_failed_element(element, &message, code, elapsed),
+                (None, ResultEnd::Failed(SqlError { code, message, .. })) => {
+                    self.close_failed_element(element, &message, code, elapsed)
+                }
             },
             (None, end) => {
                 self.json.begin_object();

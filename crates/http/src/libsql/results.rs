@@ -12,8 +12,8 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
 use bytes::Bytes;
+use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
 use command::request::{OutcomeKind, ResultSet, StatementResult, Value, WriteCounters};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
@@ -139,7 +139,9 @@ impl HranaError {
 impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
-            FailureKind::Rejected | FailureKind::NoSuchTable => return Self::from_rejection(error.message, error.sqlite_code),
+            FailureKind::Rejected | FailureKind::NoSuchTable => {
+                return Self::from_rejection(error.message, error.sqlite_code);
+            }
             // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.
             FailureKind::NoLeader
             | FailureKind::NoRedirect

@@ -18,9 +18,9 @@
 
 use std::collections::BTreeMap;
 
-use command::error::SqlError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use command::error::SqlError;
 use command::request::{OutcomeKind, Parameter, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult};
 use command::rows::{CellRef, RowEncoder};
 use command::sql;
@@ -424,7 +424,9 @@ impl<'r> HranaStream<'r> {
                     None => Ok(()),
                 }
             }
-            (StatementClass::Begin(_), Some(_)) => Err(HranaError::from_sqlite(&SqlError::new(NESTED_TRANSACTION_ERROR))),
+            (StatementClass::Begin(_), Some(_)) => {
+                Err(HranaError::from_sqlite(&SqlError::new(NESTED_TRANSACTION_ERROR)))
+            }
             (StatementClass::Begin(mode), None) => self.begin(*mode).await,
             (StatementClass::Commit, Some(token)) => self.commit(token).await,
             (StatementClass::Release(name), Some(token)) if self.state.is_outermost_savepoint(name) => {
@@ -434,13 +436,15 @@ impl<'r> HranaStream<'r> {
             (_, Some(token)) => return self.run_in_transaction(token, classified, results).await,
             (StatementClass::Savepoint(_), None) => return self.begin_savepoint(classified, results).await,
             (StatementClass::Rollback | StatementClass::RollbackTo(_), None) if commit_just_failed => Ok(()),
-            (StatementClass::Rollback, None) => {
-                Err(HranaError::from_sqlite(&SqlError::new("cannot rollback - no transaction is active")))
-            }
-            (StatementClass::Commit, None) => Err(HranaError::from_sqlite(&SqlError::new("cannot commit - no transaction is active"))),
-            (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => {
-                Err(HranaError::from_sqlite(&SqlError::new(format!("no such savepoint: {name}"))))
-            }
+            (StatementClass::Rollback, None) => Err(HranaError::from_sqlite(&SqlError::new(
+                "cannot rollback - no transaction is active",
+            ))),
+            (StatementClass::Commit, None) => Err(HranaError::from_sqlite(&SqlError::new(
+                "cannot commit - no transaction is active",
+            ))),
+            (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => Err(HranaError::from_sqlite(
+                &SqlError::new(format!("no such savepoint: {name}")),
+            )),
             (StatementClass::Read | StatementClass::Write(_) | StatementClass::Ignored(_), None) => {
                 let sent = match classified.is_batchable() {
                     true => self.run_autocommit(vec![classified], false, results).await,
@@ -816,7 +820,8 @@ impl<'r> HranaStream<'r> {
         class: &StatementClass,
     ) -> Result<StatementDescription, HranaError> {
         let mut description = StatementDescription {
-            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite(&SqlError::new("too many SQL variables")))?,
+            parameters: parameter_names(text)
+                .ok_or_else(|| HranaError::from_sqlite(&SqlError::new("too many SQL variables")))?,
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };

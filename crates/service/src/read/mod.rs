@@ -31,9 +31,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use command::error::{SQLITE_NOMEM, SqlError};
 use auth::Permission;
 use bytes::Bytes;
+use command::error::{SQLITE_NOMEM, SqlError};
 use command::request::{ReadLevel, Statement};
 use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
@@ -439,8 +439,12 @@ impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.encoder
-            .end(self.memory_error.take().map_or(end, |message| ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, message))), elapsed)
+        self.encoder.end(
+            self.memory_error.take().map_or(end, |message| {
+                ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, message))
+            }),
+            elapsed,
+        )
     }
 }
 
@@ -681,9 +685,7 @@ impl Service {
         let sql = sql.to_owned();
         let described = tokio::task::spawn_blocking(move || {
             let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
-            reader
-                .describe(&sql)
-                .map_err(Error::from)
+            reader.describe(&sql).map_err(Error::from)
         });
         described.await.map_err(|_| thread_exited_error())?
     }

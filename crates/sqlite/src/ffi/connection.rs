@@ -290,6 +290,12 @@ pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), rowid) }
 }
 
+/// Returns whether SQLite has opened the TEMP database, which it does for the first statement that uses it.
+pub(crate) fn has_temp_database(connection: &Connection) -> bool {
+    // SAFETY: the handle is alive, and the returned name is not read.
+    unsafe { !ffi::sqlite3_db_filename(connection.handle(), c"temp".as_ptr()).is_null() }
+}
+
 /// Returns whether a deferred foreign key violation would make the commit fail.
 pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
     let (mut current, mut highest) = (0, 0);

@@ -8,6 +8,7 @@ pub(crate) mod connection;
 pub(crate) mod file;
 pub(crate) mod fork_vfs;
 pub(crate) mod functions;
+pub(crate) mod savepoints;
 pub(crate) mod statement;
 pub(crate) mod vfs;
 

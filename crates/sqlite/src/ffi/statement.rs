@@ -47,7 +47,7 @@ const REMEASURE_THRESHOLD_BYTES: u64 = 256 * 1024;
 pub struct CachedConnection {
     // Declared before `connection`, so that the statements are finalized before the connection closes.
     cache: RefCell<LruCache<RawStatement>>,
-    /// The prepared BEGIN and COMMIT statements. They are kept outside the cache, so that a user statement with the
+    /// The prepared BEGIN, COMMIT and `PRAGMA schema_version` statements. They are kept outside the cache, so that a user statement with the
     /// same SQL cannot reuse them and thereby skip authorization.
     control_statements: RefCell<ControlStatements>,
     connection: Connection,
@@ -64,6 +64,7 @@ pub struct CachedConnection {
 struct ControlStatements {
     begin: Option<RawStatement>,
     commit: Option<RawStatement>,
+    schema_version: Option<RawStatement>,
 }
 
 /// A statement that begins or ends a transaction.
@@ -199,6 +200,20 @@ impl CachedConnection {
         match statement {
             Some(raw) => raw.begin().step().map(drop),
             None => Err(SqlError::new("no statement")),
+        }
+    }
+
+    /// Reads the schema version from the database, which starts the snapshot of an open transaction.
+    pub(crate) fn schema_version(&self) -> Result<i32, SqlError> {
+        let statement = &mut self.control_statements.borrow_mut().schema_version;
+        if statement.is_none() {
+            *statement = self.prepare_raw("PRAGMA schema_version", true)?.0;
+        }
+        let mut execution = statement.as_mut().ok_or_else(|| SqlError::new("no statement"))?.begin();
+        execution.step()?;
+        match execution.row()? {
+            [CellRef::Integer(version)] => Ok(*version as i32),
+            _ => Err(SqlError::new("could not read the schema version")),
         }
     }
 
@@ -459,7 +474,9 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
 /// Converts an error from rusqlite.
 pub(crate) fn to_sql_error(error: rusqlite::Error) -> SqlError {
-    let code = error.sqlite_error().map_or(ffi::SQLITE_ERROR, |known| known.extended_code);
+    let code = error
+        .sqlite_error()
+        .map_or(ffi::SQLITE_ERROR, |known| known.extended_code);
     SqlError::with_code(code, error::sqlite_message(&error))
 }
 

@@ -349,7 +349,7 @@ fn node_local_and_transaction_control_statements_are_rejected() {
         ("BEGIN", "within a transaction"),
         ("INSERT INTO t VALUES(1); COMMIT", "send them separately"),
         ("ATTACH 'other' AS other", "not supported"),
-        ("CREATE TEMP TABLE u(a)", "TEMP objects"),
+        ("CREATE TEMP VIEW u AS SELECT 1", "TEMP views"),
         ("VACUUM", "VACUUM"),
         ("UPDATE sqlite_quorlite SET idx=1", "reserved for Quorlite"),
         ("INSERT INTO t VALUES(9223372036854775807)", "rowid 9223372036854775807"),

@@ -218,7 +218,9 @@ impl Reader {
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
         let described = authorizer::describe(&self.cached_connection, &self.authorizer, sql);
-        let described = described.map_err(|error| limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message)));
+        let described = described.map_err(|error| {
+            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+        });
         self.cached_connection.reserve_retained_memory(&memory_scope);
         described
     }
@@ -462,7 +464,9 @@ impl Reader {
                 DenyReason::Forbidden(forbidden) => SqlError::with_code(ffi::SQLITE_AUTH, forbidden.to_string()),
                 DenyReason::Write => write_in_query_error(),
                 DenyReason::Pragma => SqlError::with_code(ffi::SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE),
-                DenyReason::Table(name) => SqlError::with_code(ffi::SQLITE_AUTH, format!("not authorized to read table {name}")),
+                DenyReason::Table(name) => {
+                    SqlError::with_code(ffi::SQLITE_AUTH, format!("not authorized to read table {name}"))
+                }
             })),
         }
     }

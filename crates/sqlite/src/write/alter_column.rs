@@ -36,7 +36,6 @@ use crate::ffi::statement::SqlError;
 use crate::system_tables;
 use crate::transfer::dump::quote_identifier;
 use crate::write::engine::{Engine, StatementFlags};
-use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput, UNIT_SAVEPOINT, UnitSavepoint};
 
 #[cfg(test)]
 mod tests;
@@ -53,6 +52,8 @@ const TRIAL_TABLE_NAME: &str = "quorlite_altered";
 
 const UNSUPPORTED_COLUMN_MESSAGE: &str = "ALTER COLUMN cannot change a column that is or would become PRIMARY KEY, UNIQUE or GENERATED; create a new \
      table and copy the rows";
+const TEMP_TABLE_MESSAGE: &str =
+    "ALTER COLUMN cannot change a TEMP table, or a table with the same name as a TEMP table";
 const RENAME_UNSUPPORTED_MESSAGE: &str = "ALTER COLUMN cannot rename a column; use ALTER TABLE … RENAME COLUMN … TO …";
 
 const SELECT_TABLE_SQL: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND name=?1 COLLATE NOCASE";
@@ -76,8 +77,15 @@ pub(crate) struct AlterColumn<'q> {
 }
 
 impl<'q> AlterColumn<'q> {
-    /// Parses `text`. Returns `None` unless it consists of exactly one ALTER COLUMN statement.
-    pub(crate) fn parse(text: &'q str) -> Option<Self> {
+    /// The flags that the authorizer reports for SQLite's own ALTER TABLE statements.
+    pub(crate) const FLAGS: StatementFlags = StatementFlags::SCHEMA
+        .union(StatementFlags::ALTER_TABLE)
+        .union(StatementFlags::ADDS_FOREIGN_KEY)
+        .union(StatementFlags::UNSPLITTABLE_DDL);
+
+    /// Parses the first statement of `text`, and also returns the remaining SQL. Returns `None` unless the statement is
+    /// ALTER COLUMN.
+    pub(crate) fn parse(text: &'q str) -> Option<(Self, &'q str)> {
         let mut words = sql::tokenize(text);
         if !(words.accept("ALTER") && words.accept("TABLE")) {
             return None;
@@ -94,15 +102,16 @@ impl<'q> AlterColumn<'q> {
         if !words.accept("TO") {
             return None;
         }
-        let definition = words.rest();
+        let definition = words.rest().trim_end_matches('\0');
         let items = split_list(definition, 0)?;
         let [item] = items.items.as_slice() else { return None };
         let rest = &definition[items.end..];
-        (sql::tokenize(rest).next().is_none()).then_some(Self {
+        let change = Self {
             table: unquoted(table),
             column: unquoted(column),
             definition: &definition[item.clone()],
-        })
+        };
+        (!rest.starts_with(')')).then_some((change, &words.rest()[items.end..]))
     }
 
     /// Updates the schema and, where necessary, the rows. The caller must roll back on failure.
@@ -280,6 +289,10 @@ enum Affinity {
 
 impl<'e, 'c> Table<'e, 'c> {
     fn find(engine: &'e Engine<'c>, name: &str) -> Result<Self, AlterError> {
+        let temp_tables = engine.read_table_definitions(StatementFlags::TEMP)?;
+        if temp_tables.keys().any(|table| table.eq_ignore_ascii_case(name)) {
+            return Err(SqlError::new(TEMP_TABLE_MESSAGE).into());
+        }
         let mut found = None;
         engine.with_internal("read the schema", |connection| {
             system_tables::for_each_row(connection, SELECT_TABLE_SQL, &[CellRef::Text(name.as_bytes())], |row| {
@@ -301,30 +314,13 @@ impl<'e, 'c> Table<'e, 'c> {
 
     /// Replaces the table's SQL in `sqlite_schema` and reloads the schema.
     fn set_sql(&self, text: &str) -> Result<(), Error> {
-        set_schema_writable(self.engine, true)?;
+        self.engine.set_schema_writable(true)?;
         let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(text.as_bytes())];
-        let set = self
-            .engine
-            .run_internal_with_values(UPDATE_TABLE_SQL, &values)
-            .and_then(|()| self.bump_schema_version());
-        set_schema_writable(self.engine, false)?;
+        let set = self.engine.run_internal_with_values(UPDATE_TABLE_SQL, &values);
+        self.engine.set_schema_writable(false)?;
         set?;
+        self.engine.increment_schema_version()?;
         self.engine.reload_schema(StatementFlags::SCHEMA)
-    }
-
-    /// Increments the schema version, so that other connections reload the schema.
-    fn bump_schema_version(&self) -> Result<(), Error> {
-        self.engine.with_internal("increment the schema version", |connection| {
-            let mut version = 0;
-            system_tables::for_each_row(connection, "PRAGMA schema_version", &[], |row| {
-                if let [CellRef::Integer(found)] = row {
-                    version = *found;
-                }
-            })?;
-            // The version is a 32-bit integer that can wrap around.
-            let next = (version as i32).wrapping_add(1);
-            system_tables::run_statement(connection, &format!("PRAGMA schema_version={next}"), &[])
-        })
     }
 
     fn read_column(&self, name: &str) -> Result<Column, AlterError> {
@@ -471,48 +467,6 @@ fn top_level_words(definition: &str) -> impl Iterator<Item = &str> {
 fn parse_collation(definition: &str) -> String {
     let mut words = top_level_words(definition).skip_while(|word| !word.eq_ignore_ascii_case("COLLATE"));
     unquoted(words.nth(1).unwrap_or("BINARY")).to_ascii_uppercase()
-}
-
-impl EntryExecutor<'_> {
-    /// Executes `sql` if it is an ALTER COLUMN statement, and otherwise returns `None`. If `in_savepoint` is false,
-    /// this first opens [`UNIT_SAVEPOINT`] and marks `savepoint` as open, so that a partial change can be rolled back.
-    /// The caller must roll back on failure.
-    pub(super) fn alter_column(
-        &mut self,
-        sql: &str,
-        in_savepoint: bool,
-        savepoint: &mut UnitSavepoint,
-    ) -> Result<Option<Result<StatementOutput, StatementFailure>>, Error> {
-        let Some(change) = AlterColumn::parse(sql) else {
-            return Ok(None);
-        };
-        if !in_savepoint {
-            self.engine.run_internal(UNIT_SAVEPOINT.open)?;
-            (savepoint.is_open, savepoint.is_multi_statement) = (true, true);
-        }
-        let flags = StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY);
-        self.flags = self.flags.union(flags);
-        Ok(Some(match change.run(&self.engine)? {
-            Ok(()) => {
-                let mut output = StatementOutput::empty();
-                output.flags = flags;
-                Ok(output)
-            }
-            Err(error) => Err(error.into()),
-        }))
-    }
-}
-
-/// Allows or forbids internal writes to `sqlite_schema`.
-fn set_schema_writable(engine: &Engine<'_>, writable: bool) -> Result<(), Error> {
-    for (setting, is_on) in [
-        (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !writable),
-        (DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, writable),
-    ] {
-        let set = engine.connection().set_db_config(setting, is_on);
-        set.map(drop).map_err(Error::sqlite("configure the writer"))?;
-    }
-    Ok(())
 }
 
 /// Returns the byte range of the table name in its stored SQL, which always begins with `CREATE TABLE`.

@@ -22,7 +22,9 @@ mod tests;
 
 const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
 const TEMP_UNSUPPORTED_MESSAGE: &str =
-    "TEMP objects are not supported: they would exist on only one connection and cannot be replicated";
+    "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
+pub(super) const RESERVED_NAME_MESSAGE: &str =
+    "this name is reserved for Quorlite's internal tables; choose another name";
 const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
      whole if it fails";
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
@@ -30,8 +32,13 @@ const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quor
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
-/// The two names of SQLite's schema table. An authorizer call for a write to this table indicates a schema change.
-const SCHEMA_TABLE_NAMES: &[&str] = &["sqlite_master", "sqlite_schema"];
+/// The names of SQLite's schema tables. An authorizer call for a write to such a table indicates a schema change.
+const SCHEMA_TABLE_NAMES: &[&str] = &[
+    "sqlite_master",
+    "sqlite_schema",
+    "sqlite_temp_master",
+    "sqlite_temp_schema",
+];
 /// The pragma that ALTER TABLE ADD COLUMN uses internally to validate existing rows against a constraint. SQLite calls
 /// the authorizer for this pragma both while ALTER TABLE is prepared and while it runs.
 const ALTER_TABLE_PRAGMA: &str = "quick_check";
@@ -58,7 +65,13 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
     let is_vacuuming = context.is_vacuuming.load(Relaxed);
     check_application_tables(context, &request.action, is_vacuuming)?;
-    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    if let Some(flags) = authorize_schema_change(request)? {
+        if !is_vacuuming && created_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
+            return Err(RESERVED_NAME_MESSAGE);
+        }
+        context.add_flags(flags);
+        return Ok(Authorization::Allow);
+    }
     match request.action {
         AuthAction::Insert { table_name }
         | AuthAction::Delete { table_name }
@@ -73,49 +86,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             pragma_name,
             pragma_value,
         } => return authorize_pragma(context, pragma_name, pragma_value),
-        AuthAction::CreateTable { .. }
-        | AuthAction::CreateIndex { .. }
-        | AuthAction::CreateTrigger { .. }
-        | AuthAction::CreateView { .. }
-        | AuthAction::CreateVtable { .. }
-            if request.database_name == Some("temp") =>
-        {
-            return Err(TEMP_UNSUPPORTED_MESSAGE);
-        }
-        AuthAction::CreateTable { .. } => {
-            context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY))
-        }
-        AuthAction::AlterTable { .. } => {
-            context.add_flags(StatementFlags::ADDS_FOREIGN_KEY.union(StatementFlags::ALTER_TABLE));
-            context.add_flags(unsplittable_ddl);
-        }
-        AuthAction::Analyze { .. } => {
-            context.add_flags(StatementFlags::STATISTICS);
-            context.add_flags(unsplittable_ddl);
-        }
         AuthAction::DropTable { table_name } => return Ok(authorize_drop_table(context, table_name)),
-        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
-            return Err(UNSUPPORTED_MODULE_MESSAGE);
-        }
-        AuthAction::CreateView { .. } => {
-            context.add_flags(unsplittable_ddl.union(StatementFlags::CREATE_VIEW));
-        }
-        AuthAction::CreateIndex { .. }
-        | AuthAction::CreateTrigger { .. }
-        | AuthAction::CreateVtable { .. }
-        | AuthAction::DropIndex { .. }
-        | AuthAction::DropTrigger { .. }
-        | AuthAction::DropView { .. }
-        | AuthAction::DropVtable { .. }
-        | AuthAction::Reindex { .. } => context.add_flags(unsplittable_ddl),
-        AuthAction::CreateTempIndex { .. }
-        | AuthAction::CreateTempTable { .. }
-        | AuthAction::CreateTempTrigger { .. }
-        | AuthAction::CreateTempView { .. }
-        | AuthAction::DropTempIndex { .. }
-        | AuthAction::DropTempTable { .. }
-        | AuthAction::DropTempTrigger { .. }
-        | AuthAction::DropTempView { .. } => return Err(TEMP_UNSUPPORTED_MESSAGE),
         // VACUUM attaches an unnamed database and begins its own transaction.
         AuthAction::Attach { filename: "" } | AuthAction::Transaction { .. } if is_vacuuming => {}
         AuthAction::Transaction { operation } => return Ok(authorize_transaction(context, operation)),
@@ -127,6 +98,67 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
         _ => return Ok(Authorization::Deny),
     }
     Ok(Authorization::Allow)
+}
+
+/// Returns the flags of an action that changes the schema, or `None` for DROP TABLE and any other action.
+fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<StatementFlags>, &'static str> {
+    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    let is_temp = match request.action {
+        // For DROP COLUMN, SQLite passes the name of the column in place of the database.
+        AuthAction::AlterTable { database_name, .. } => database_name == "temp",
+        _ => request.database_name == Some("temp"),
+    };
+    let flags = match request.action {
+        AuthAction::CreateTempTrigger { .. } | AuthAction::CreateTempView { .. } => {
+            return Err(TEMP_UNSUPPORTED_MESSAGE);
+        }
+        AuthAction::CreateTrigger { .. } | AuthAction::CreateView { .. } | AuthAction::CreateVtable { .. }
+            if is_temp =>
+        {
+            return Err(TEMP_UNSUPPORTED_MESSAGE);
+        }
+        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
+            return Err(UNSUPPORTED_MODULE_MESSAGE);
+        }
+        AuthAction::CreateTable { .. } | AuthAction::CreateTempTable { .. } => {
+            StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY)
+        }
+        AuthAction::AlterTable { .. } => unsplittable_ddl
+            .union(StatementFlags::ADDS_FOREIGN_KEY)
+            .union(StatementFlags::ALTER_TABLE),
+        AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
+        AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
+        AuthAction::CreateIndex { .. }
+        | AuthAction::CreateTempIndex { .. }
+        | AuthAction::CreateTrigger { .. }
+        | AuthAction::CreateVtable { .. }
+        | AuthAction::DropIndex { .. }
+        | AuthAction::DropTempIndex { .. }
+        | AuthAction::DropTempTable { .. }
+        | AuthAction::DropTrigger { .. }
+        | AuthAction::DropView { .. }
+        | AuthAction::DropVtable { .. }
+        | AuthAction::Reindex { .. } => unsplittable_ddl,
+        _ => return Ok(None),
+    };
+    Ok(Some(if is_temp {
+        flags.union(StatementFlags::TEMP)
+    } else {
+        flags
+    }))
+}
+
+/// Returns the name of the table, view or index that an action creates. These objects share one namespace.
+fn created_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
+    match *action {
+        AuthAction::CreateTable { table_name: name }
+        | AuthAction::CreateTempTable { table_name: name }
+        | AuthAction::CreateVtable { table_name: name, .. }
+        | AuthAction::CreateView { view_name: name }
+        | AuthAction::CreateIndex { index_name: name, .. }
+        | AuthAction::CreateTempIndex { index_name: name, .. } => Some(name),
+        _ => None,
+    }
 }
 
 /// Returns the table that an action reads, modifies, creates or drops, or `None` for any other action. ANALYZE and

@@ -8,8 +8,11 @@
 //! ```
 //!
 //! The hook does not report rollbacks. For example, `INSERT INTO t VALUES(2), (3), (1)` reports two rows before it
-//! fails on a duplicate 1. This module therefore records the buffer length at the start of each statement and
-//! savepoint, and truncates the buffer to that length on rollback.
+//! fails on a duplicate 1, and keeps those rows only with `OR FAIL`. SQLite reports its savepoints separately
+//! ([`crate::ffi::savepoints`]). This module records the buffer length at each savepoint, and truncates the buffer to
+//! that length when SQLite rolls back to the savepoint.
+//!
+//! A virtual table appears as the shadow tables in which it stores its data. TEMP tables are not captured.
 //!
 //! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
 //! hook installed, SQLite deletes rows one by one instead of truncating a table, so the same DELETE uses more of its VM
@@ -34,8 +37,8 @@ use prost::Message;
 use crate::disk::{self, TemporaryFile};
 use crate::error::Error;
 use crate::system_tables;
-use crate::write::engine::{Engine, StatementFlags};
-use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput};
+use crate::write::engine::{Engine, StatementFlags, TableDefinitions};
+use crate::write::statement::StatementInfo;
 
 #[cfg(test)]
 mod tests;
@@ -53,13 +56,7 @@ const PART_TARGET_VALUES: usize = 200_000;
 const CHANGE_OVERHEAD_VALUES: usize = 4;
 
 /// Query for the names of a table's stored columns, in order. Virtual generated columns are omitted.
-const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden<>2 ORDER BY cid";
-
-/// Query for the highest rowid in `sqlite_schema`.
-const SELECT_LAST_SCHEMA_ROWID: &str = "SELECT coalesce(max(rowid), 0) FROM sqlite_schema";
-
-/// Query for the table that was created after a given `sqlite_schema` rowid.
-const SELECT_NEW_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE rowid>?1";
+const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden<>2 ORDER BY cid";
 
 /// A reader over an encoded [`ChangeGroup`]. The reader's `limit()` is the group's length in bytes. Streaming avoids
 /// loading a group with a very large row into memory.
@@ -85,12 +82,8 @@ struct CapturedChanges {
     tables_valid_from: usize,
     /// Cache of encoded [`ChangedTable`]s (a table's name and columns) by table name. Cleared on every schema change.
     encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
-    /// The name of each open savepoint, and the length of `spool` when the savepoint was opened.
-    savepoints: Vec<(String, u64)>,
-    /// The spool length when the current statement started.
-    statement_start: u64,
-    /// If the current statement is `CREATE TABLE … AS`, the highest rowid in `sqlite_schema` before the statement ran.
-    previous_schema_rowid: Option<i64>,
+    /// The length of `spool` when a savepoint was last opened, by nesting depth.
+    savepoints: Vec<u64>,
     /// The error that caused changes to be lost, if any.
     failure: Option<io::Error>,
 }
@@ -117,7 +110,7 @@ impl RowChanges {
         self.is_enabled.store(is_enabled, Relaxed);
     }
 
-    /// Records a row change. [`is_captured_table`] must be true for `table`.
+    /// Records a change to a table. [`is_captured_table`] must be true for `table`.
     pub(crate) fn add_row(&self, table: &[u8], change: ChangeRef<'_>) {
         let mut captured = self.captured.lock();
         let table = captured.table_index(table);
@@ -137,53 +130,20 @@ impl RowChanges {
         });
     }
 
-    /// Marks the position that [`Self::rollback_statement`] truncates to.
-    pub(crate) fn begin_statement(&self) {
-        if self.is_enabled() {
-            let mut captured = self.captured.lock();
-            captured.statement_start = captured.spool.len();
-        }
+    /// Records that SQLite has opened a savepoint inside `depth` other savepoints.
+    pub(crate) fn open_savepoint(&self, depth: usize) {
+        let mut captured = self.captured.lock();
+        let length = captured.spool.len();
+        captured.savepoints.truncate(depth);
+        captured.savepoints.resize(depth + 1, length);
     }
 
-    /// Discards the changes of a statement that SQLite rolled back.
-    pub(crate) fn rollback_statement(&self) {
+    /// Discards the changes made since the savepoint at `depth` was opened.
+    pub(crate) fn roll_back_to(&self, depth: usize) {
+        fault!(KeepRolledBackChanges, return);
         let mut captured = self.captured.lock();
-        let start = captured.statement_start;
-        captured.spool.truncate(start);
-    }
-
-    /// If `sql`, which just ran, is SAVEPOINT, ROLLBACK TO or RELEASE, applies the same operation to the captured
-    /// changes. For example, ROLLBACK TO discards the changes made since the savepoint.
-    pub(crate) fn track_savepoint(&self, sql: &str) {
-        if !self.is_enabled() {
-            return;
-        }
-        let mut words = sql::tokenize(sql);
-        let verb = words.next().unwrap_or_default().to_ascii_uppercase();
-        if !matches!(verb.as_str(), "SAVEPOINT" | "ROLLBACK" | "RELEASE") {
-            return;
-        }
-        let fillers = ["TRANSACTION", "TO", "SAVEPOINT"];
-        let is_filler = |word: &&str| fillers.iter().any(|filler| word.eq_ignore_ascii_case(filler));
-        let Some(name) = words.find(|word| !is_filler(word)) else {
-            return;
-        };
-        let name = sql::unquoted(name).to_ascii_lowercase();
-        let mut captured = self.captured.lock();
-        let index = captured.savepoints.iter().rposition(|(known, _)| *known == name);
-        match (verb.as_str(), index) {
-            ("SAVEPOINT", _) => {
-                let before = captured.spool.len();
-                captured.savepoints.push((name, before));
-            }
-            ("ROLLBACK", Some(index)) => {
-                fault!(KeepRolledBackChanges, return);
-                let before = captured.savepoints[index].1;
-                captured.savepoints.truncate(index + 1);
-                captured.spool.truncate(before);
-            }
-            (_, Some(index)) => captured.savepoints.truncate(index),
-            (_, None) => {}
+        if let Some(&length) = captured.savepoints.get(depth) {
+            captured.spool.truncate(length);
         }
     }
 
@@ -298,7 +258,6 @@ impl CapturedChanges {
         self.tables.clear();
         self.tables_valid_from = 0;
         self.savepoints.clear();
-        self.statement_start = 0;
         self.failure = None;
     }
 }
@@ -313,101 +272,112 @@ fn is_create_table_as(sql: &str) -> bool {
             .any(|word| word.eq_ignore_ascii_case("AS"))
 }
 
+/// The state before a statement that changes the schema.
+pub(super) struct SchemaChange {
+    flags: StatementFlags,
+    tables_before: TableDefinitions,
+    /// Whether the change feed includes the statement.
+    is_captured: bool,
+    is_create_table_as: bool,
+    /// The spool length before the statement.
+    spool_bytes: u64,
+}
+
+impl SchemaChange {
+    /// Returns the names and definitions of the `tables` that did not exist before the statement.
+    pub(super) fn new_tables<'t>(
+        &'t self,
+        tables: &'t TableDefinitions,
+    ) -> impl Iterator<Item = (&'t String, &'t String)> {
+        tables
+            .iter()
+            .filter(|(name, _)| !self.tables_before.contains_key(*name))
+    }
+}
+
 impl Engine<'_> {
-    /// If the first statement in `sql` is `CREATE TABLE … AS`, saves the highest `sqlite_schema` rowid, so that
-    /// [`Self::record_statement`] can find the new table afterward. Must be called before that statement runs.
-    pub(crate) fn save_last_schema_rowid(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
-        let row_changes = &self.context.row_changes;
-        if !flags.has(StatementFlags::SCHEMA) || !row_changes.is_enabled() {
-            return Ok(());
+    /// Called before the statement `sql` runs. If it changes the schema, records the statement, so that it precedes
+    /// the rows that it writes, e.g. to the shadow tables of a new virtual table.
+    ///
+    /// Returns `None` unless the effect on the schema must be inspected afterward, for capture or after ALTER TABLE.
+    pub(super) fn begin_schema_change(&self, info: StatementInfo, sql: &str) -> Result<Option<SchemaChange>, Error> {
+        let (row_changes, flags) = (&self.context.row_changes, info.flags);
+        // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
+        let is_captured =
+            row_changes.is_enabled() && !flags.has_any(StatementFlags::APPLICATION_TABLES.union(StatementFlags::TEMP));
+        if !flags.has(StatementFlags::SCHEMA)
+            || info.is_explain
+            || !(is_captured || flags.has(StatementFlags::ALTER_TABLE))
+        {
+            return Ok(None);
         }
-        let mut last = None;
-        if is_create_table_as(sql) {
-            self.with_internal("read the schema", |cached_connection| {
-                system_tables::for_each_row(cached_connection, SELECT_LAST_SCHEMA_ROWID, &[], |row| {
-                    if let [CellRef::Integer(rowid)] = row {
-                        last = Some(*rowid);
-                    }
-                })
-            })?;
+        let tables_before = self.read_table_definitions(flags)?;
+        let change = SchemaChange {
+            flags,
+            tables_before,
+            is_captured,
+            is_create_table_as: is_create_table_as(sql),
+            spool_bytes: row_changes.captured.lock().spool.len(),
+        };
+        if is_captured && !change.is_create_table_as {
+            row_changes.add_schema_change(sql);
         }
-        row_changes.captured.lock().previous_schema_rowid = last;
-        Ok(())
+        Ok(Some(change))
     }
 
-    /// Finalizes the captured changes of the statement that just ended. Discards the changes if SQLite rolled the
-    /// statement back, and reads the column names of newly modified tables.
-    pub(crate) fn finalize_changes(&self, has_failed: bool) -> Result<(), Error> {
-        let row_changes = &self.context.row_changes;
-        if !row_changes.is_enabled() {
+    /// Discards what [`Self::begin_schema_change`] recorded for a statement that failed.
+    pub(super) fn discard_schema_change(&self, change: &SchemaChange) {
+        self.context
+            .row_changes
+            .captured
+            .lock()
+            .spool
+            .truncate(change.spool_bytes);
+    }
+
+    /// Records how a successful statement affected each table. `tables` contains the definitions after the statement.
+    pub(super) fn capture_schema_change(&self, change: &SchemaChange, tables: &TableDefinitions) -> Result<(), Error> {
+        if !change.is_captured {
             return Ok(());
         }
-        // A statement with `OR FAIL` keeps the rows written before the failing row. If any rows were kept, `changes()`
-        // is nonzero and their captured changes must be kept too.
-        if has_failed && self.changes() == 0 {
-            row_changes.rollback_statement();
-        }
-        row_changes.begin_statement();
-        while let Some(table) = row_changes.table_without_columns() {
-            let mut columns = Vec::new();
-            self.with_internal("read the columns of a table", |cached_connection| {
-                system_tables::for_each_row(
-                    cached_connection,
-                    SELECT_STORED_COLUMNS,
-                    &[CellRef::Text(&table)],
-                    |row| {
-                        if let [CellRef::Text(name)] = row {
-                            columns.push(String::from_utf8_lossy(name).into_owned());
-                        }
+        let mark = |table: &str, kind| {
+            if is_captured_table(table.as_bytes()) {
+                self.context.row_changes.add_row(
+                    table.as_bytes(),
+                    ChangeRef {
+                        kind,
+                        ..ChangeRef::default()
                     },
-                )
-            })?;
-            row_changes.set_columns(&table, columns);
-        }
-        Ok(())
-    }
-
-    /// Updates the captured changes after a user statement succeeded: records a schema change, or mirrors a SAVEPOINT,
-    /// ROLLBACK TO or RELEASE. Row changes are recorded by the preupdate hook instead.
-    pub(crate) fn record_statement(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
-        let row_changes = &self.context.row_changes;
-        if flags.has(StatementFlags::SCHEMA.union(StatementFlags::APPLICATION_TABLES)) {
-            // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
-        } else if flags.has(StatementFlags::SCHEMA) {
-            let previous_schema_rowid = row_changes.captured.lock().previous_schema_rowid.take();
-            match previous_schema_rowid {
-                Some(last) => self.record_create_table_as(last)?,
-                None => row_changes.add_schema_change(sql),
+                );
             }
-        } else if !flags.has(StatementFlags::DML) {
-            row_changes.track_savepoint(sql);
+        };
+        for (table, definition) in &change.tables_before {
+            if tables.get(table) != Some(definition) {
+                mark(table, ChangeKind::Redefined);
+            }
+        }
+        for (table, definition) in change.new_tables(tables) {
+            if change.flags.has(StatementFlags::ALTER_TABLE) {
+                mark(table, ChangeKind::Renamed);
+            } else if change.is_create_table_as {
+                self.capture_new_table(table, definition)?;
+            }
         }
         Ok(())
     }
 
-    /// Records the definition and rows of the table that `CREATE TABLE … AS` created. `last` is the highest
-    /// `sqlite_schema` rowid before that statement.
+    /// Records the definition and rows of the table that `CREATE TABLE … AS` created.
     ///
     /// The rows are read from the new table, because the preupdate hook does not report them. Recording only the SQL
     /// would not be enough: a change feed consumer that reran the query could get different rows.
-    fn record_create_table_as(&self, last: i64) -> Result<(), Error> {
+    fn capture_new_table(&self, table: &str, definition: &str) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
+        row_changes.add_schema_change(definition);
+        let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
+        // The new table's rowids count up from 1. Compute them instead of selecting `rowid`, which a column with that
+        // name would shadow.
+        let mut new_row_id = 0;
         self.with_internal("read the table created by CREATE TABLE AS", |cached_connection| {
-            let mut table = None;
-            system_tables::for_each_row(cached_connection, SELECT_NEW_TABLE, &[CellRef::Integer(last)], |row| {
-                if let [CellRef::Text(name), CellRef::Text(sql)] = row {
-                    row_changes.add_schema_change(&String::from_utf8_lossy(sql));
-                    table = Some(String::from_utf8_lossy(name).into_owned());
-                }
-            })?;
-            // There is no new table if the statement had `IF NOT EXISTS` and the table already existed.
-            let Some(table) = table.filter(|table| is_captured_table(table.as_bytes())) else {
-                return Ok(());
-            };
-            let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
-            // The new table's rowids count up from 1. Compute them instead of selecting `rowid`, which a column with
-            // that name would shadow.
-            let mut new_row_id = 0;
             system_tables::for_each_row(cached_connection, &rows, &[], |row| {
                 new_row_id += 1;
                 let change = ChangeRef {
@@ -418,22 +388,27 @@ impl Engine<'_> {
                 };
                 row_changes.add_row(table.as_bytes(), change);
             })
-        })?;
-        self.finalize_changes(false)
+        })
     }
-}
 
-impl EntryExecutor<'_> {
-    /// Finalizes the captured changes of the statement `sql`, given its result.
-    pub(super) fn finalize_changes(
-        &self,
-        result: &Result<StatementOutput, StatementFailure>,
-        flags: StatementFlags,
-        sql: &str,
-    ) -> Result<(), Error> {
-        self.engine.finalize_changes(result.is_err())?;
-        if result.as_ref().is_ok_and(|result| !result.is_explain) {
-            self.engine.record_statement(flags, sql)?;
+    /// Reads the column names of newly modified tables. Must be called after rows may have changed, and before the
+    /// schema changes again.
+    pub(crate) fn capture_column_names(&self) -> Result<(), Error> {
+        let row_changes = &self.context.row_changes;
+        if !row_changes.is_enabled() {
+            return Ok(());
+        }
+        while let Some(table) = row_changes.table_without_columns() {
+            let mut columns = Vec::new();
+            self.with_internal("read the columns of a table", |cached_connection| {
+                let name = [CellRef::Text(&table)];
+                system_tables::for_each_row(cached_connection, SELECT_STORED_COLUMNS, &name, |row| {
+                    if let [CellRef::Text(name)] = row {
+                        columns.push(String::from_utf8_lossy(name).into_owned());
+                    }
+                })
+            })?;
+            row_changes.set_columns(&table, columns);
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ use rusqlite::{Connection, ffi};
 
 use crate::check::{self, CheckDepth};
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError};
+use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
 use crate::write::authorizer::{EnabledSettings, Setting};
 use crate::write::budget::WriteBudget;
@@ -41,13 +41,27 @@ const SELECT_TABLE_NAMES: &str = "SELECT lower(name) FROM sqlite_schema WHERE ty
 const SELECT_DEFERRED_FOREIGN_KEY: &str =
     "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
 const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
-const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
+const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
                               OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
 /// Query that estimates the cost of parsing the schema: the size of all definitions, plus a fixed overhead per object.
 const SELECT_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) FROM sqlite_schema";
+/// Like [`SELECT_SCHEMA_BYTES`], but includes TEMP tables. Running this query opens the TEMP database.
+const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) \
+                                       FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM sqlite_temp_schema)";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
+
+/// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
+const INTERNAL_PRAGMA_TABLES: [&str; 4] = [
+    "pragma_foreign_key_list",
+    "pragma_quick_check",
+    "pragma_table_list",
+    "pragma_table_xinfo",
+];
+
+/// `CREATE TABLE` statements by table name.
+pub(crate) type TableDefinitions = BTreeMap<String, String>;
 
 /// A borrowed write connection, together with the state that it shares with SQLite's callbacks.
 #[derive(Clone, Copy)]
@@ -105,9 +119,7 @@ impl<'a> Engine<'a> {
     ///
     /// Any failure is a node failure; see [`Self::with_internal`].
     pub(crate) fn run_internal(&self, sql: &'static str) -> Result<(), Error> {
-        self.run_internal_with_values(sql, &[])?;
-        self.context.row_changes.track_savepoint(sql);
-        Ok(())
+        self.run_internal_with_values(sql, &[])
     }
 
     /// Like [`Self::run_internal`], but binds `values` to the statement's parameters.
@@ -122,11 +134,87 @@ impl<'a> Engine<'a> {
     pub(crate) fn try_run_internal(&self, sql: &'static str) -> Result<Result<(), SqlError>, Error> {
         let result =
             self.without_authorizer(|cached_connection| system_tables::run_statement(cached_connection, sql, &[]));
-        match &result {
-            Ok(()) => self.context.row_changes.track_savepoint(sql),
-            Err(error) => self.check_node_failure(error)?,
+        if let Err(error) = &result {
+            self.check_node_failure(error)?;
         }
         Ok(result)
+    }
+
+    /// If statements with `flags` used virtual tables, forces those tables to write out their in-memory changes, which
+    /// they do whenever a savepoint is opened. The inner error is a virtual table's error.
+    pub(crate) fn flush_virtual_tables(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
+        if !flags.has(StatementFlags::VIRTUAL) {
+            return Ok(Ok(()));
+        }
+        let result = self.try_run_internal("SAVEPOINT quorlite_flush")?;
+        if result.is_ok() {
+            self.run_internal("RELEASE quorlite_flush")?;
+            self.capture_column_names()?;
+        }
+        Ok(result)
+    }
+
+    /// Allows or forbids internal writes to `sqlite_schema` and the schema version.
+    pub(crate) fn set_schema_writable(&self, is_writable: bool) -> Result<(), Error> {
+        for (setting, is_on) in [
+            (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !is_writable),
+            (DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, is_writable),
+        ] {
+            let set = self.connection().set_db_config(setting, is_on);
+            set.map_err(Error::sqlite("configure the writer"))?;
+        }
+        Ok(())
+    }
+
+    /// Increments the schema version, so that other connections reload the schema and the planner's statistics.
+    pub(crate) fn increment_schema_version(&self) -> Result<(), Error> {
+        self.set_schema_writable(true)?;
+        let result = self.with_internal("increment the schema version", |cached_connection| {
+            // The version is a 32-bit integer that can wrap around.
+            let next = cached_connection.schema_version()?.wrapping_add(1);
+            let sql = format!("PRAGMA schema_version={next}");
+            self.connection().execute_batch(&sql).map_err(to_sql_error)
+        });
+        self.set_schema_writable(false).and(result)
+    }
+
+    /// Returns the definition of each table by name. Reads the TEMP schema if `flags` has [`StatementFlags::TEMP`].
+    pub(crate) fn read_table_definitions(&self, flags: StatementFlags) -> Result<TableDefinitions, Error> {
+        let sql = match flags.has(StatementFlags::TEMP) {
+            true => "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'",
+            false => "SELECT name, sql FROM sqlite_schema WHERE type='table'",
+        };
+        let mut tables = TableDefinitions::new();
+        self.with_internal("read the schema", |cached_connection| {
+            system_tables::for_each_row(cached_connection, sql, &[], |row| {
+                if let [CellRef::Text(name), CellRef::Text(sql)] = row {
+                    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+                    tables.insert(text(name), text(sql));
+                }
+            })
+        })?;
+        Ok(tables)
+    }
+
+    /// Returns whether SQLite has opened the connection's TEMP database.
+    pub(crate) fn has_temp_database(&self) -> bool {
+        crate::ffi::connection::has_temp_database(self.connection())
+    }
+
+    /// Closes the TEMP database, which discards all TEMP tables. Must be called outside a transaction.
+    ///
+    /// DROP TABLE would not be enough, because it cannot remove `temp.sqlite_sequence`. That table would then hide the
+    /// real `sqlite_sequence` on every replica that has not restarted (invariant D3).
+    pub(crate) fn close_temp_database(&self) -> Result<(), Error> {
+        if !self.has_temp_database() {
+            return Ok(());
+        }
+        self.with_internal("discard the TEMP tables", |_| {
+            // SQLite closes the TEMP database whenever this setting changes.
+            let sql = "PRAGMA temp_store=FILE; PRAGMA temp_store=DEFAULT";
+            self.connection().execute_batch(sql).map_err(to_sql_error)
+        })?;
+        self.reload_schema(StatementFlags::SCHEMA)
     }
 
     /// Runs `operation` with the authorizer disabled, and treats any error as a node failure. `what` names the
@@ -175,10 +263,8 @@ impl<'a> Engine<'a> {
     /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
     /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::SCHEMA) {
+        if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             self.context.schema_changed.store(true, Relaxed);
-        }
-        if flags.has(StatementFlags::SCHEMA) || flags.has(StatementFlags::STATISTICS) {
             self.cached_connection.clear_cache();
             self.run_internal("PRAGMA writable_schema=RESET")?;
             self.scan_schema()?;
@@ -268,7 +354,7 @@ impl<'a> Engine<'a> {
             for name in found.definitions.keys() {
                 // Preparing a query connects the virtual table. Errors, e.g. from a missing module, can be ignored
                 // here, because user statements on that table will fail too.
-                let sql = format!("SELECT 1 FROM \"{}\"", name.replace('"', "\"\""));
+                let sql = format!("SELECT 1 FROM main.\"{}\"", name.replace('"', "\"\""));
                 if let Ok((Some(mut statement), _)) = cached_connection.prepare(&sql) {
                     statement.exclude_from_cache();
                 }
@@ -306,8 +392,13 @@ impl<'a> Engine<'a> {
     /// Returns the size of the schema, which estimates the cost of reloading it after a change.
     pub(crate) fn schema_bytes(&self) -> Result<u64, Error> {
         let mut bytes = 0;
+        let sql = if self.has_temp_database() {
+            SELECT_ALL_SCHEMA_BYTES
+        } else {
+            SELECT_SCHEMA_BYTES
+        };
         self.with_internal("measure the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_SCHEMA_BYTES, &[], |row| {
+            system_tables::for_each_row(cached_connection, sql, &[], |row| {
                 if let [CellRef::Integer(sum)] = row {
                     bytes = sum.unsigned_abs();
                 }
@@ -342,14 +433,14 @@ impl<'a> Engine<'a> {
         }
         self.with_internal("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
-            if let Err(message) = limits::check_schema_size(connection)? {
+            if let Err(message) = limits::check_schema_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
             if !limits::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
                 return Err(SqlError::with_code(rusqlite::ffi::SQLITE_NOMEM, "out of memory"));
             }
             let view = match flags.has(StatementFlags::CREATE_VIEW) {
-                true => limits::find_too_deep_view(connection)?,
+                true => limits::find_too_deep_view(connection).map_err(to_sql_error)?,
                 false => None,
             };
             let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
@@ -383,7 +474,6 @@ impl<'a> Engine<'a> {
 
     /// Starts counting the VM steps of a user statement and makes it interruptible.
     pub(crate) fn begin_statement(&self, flags: StatementFlags) {
-        self.context.row_changes.begin_statement();
         self.context.budget.begin_statement(flags);
         self.context.budget.interrupt.attach(self.connection());
     }
@@ -618,6 +708,8 @@ impl StatementFlags {
     pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
     /// The statement accesses `quorlite run` tables.
     pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
+    /// The statement changes the TEMP schema instead of the main schema.
+    pub(crate) const TEMP: Self = Self(1 << 22);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
@@ -639,7 +731,7 @@ impl StatementFlags {
         self.has(Self::DML) && !is_excluded
     }
 
-    pub(crate) fn union(self, other: Self) -> Self {
+    pub(crate) const fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
@@ -651,7 +743,12 @@ impl StatementFlags {
     /// Returns whether the statement always needs a savepoint, because SQLite's automatic rollback of a failed
     /// statement would not revert all of the statement's effects.
     pub(crate) fn needs_savepoint(self) -> bool {
-        self.has_any(Self::VIRTUAL.union(Self::BEGIN).union(Self::DROP_TABLE))
+        self.has_any(
+            Self::VIRTUAL
+                .union(Self::BEGIN)
+                .union(Self::DROP_TABLE)
+                .union(Self::ALTER_TABLE),
+        )
     }
 
     /// Returns whether the statement is BEGIN, COMMIT or ROLLBACK.
@@ -701,6 +798,14 @@ impl WriterContext {
             self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
         self.has_fts3_or_fts4_tables.load(Relaxed)
             || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
+    }
+
+    /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
+    pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
+        let is_internal_pragma = INTERNAL_PRAGMA_TABLES
+            .iter()
+            .any(|table| name.eq_ignore_ascii_case(table));
+        is_internal_pragma || system_tables::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
     }
 
     /// Returns the settings that are active on the connection.

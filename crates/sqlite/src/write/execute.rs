@@ -23,7 +23,6 @@
 //!   caller then retries the entry in its own transaction. The retry skips the failed unit and reuses its recorded
 //!   result.
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
@@ -42,9 +41,9 @@ use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::authorizer::EnabledSettings;
 use crate::write::engine::{Engine, ResourceUsage, StatementFlags};
-use crate::write::script::MISSING_COMMIT_MESSAGE;
-use crate::write::script::is_blank;
-use crate::write::values::{Bindings, CollectedRows, ReportedCount, truncate_error_for_reply};
+use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
+use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
+use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
 
 /// Maximum number of units (SQL strings) per entry that may make SQLite roll back the whole transaction. Each such
 /// rollback restarts the entry from the beginning.
@@ -157,15 +156,45 @@ pub(crate) struct EntryExecutor<'a> {
     needs_byte_count: bool,
     /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
     /// the whole schema. See [`SqlLimits::schema_bytes_max`].
-    schema_bytes_left: u64,
+    pub(super) schema_bytes_left: u64,
 }
 
 /// Tracks the savepoint around a unit (one SQL string of a request).
 #[derive(Default)]
-pub(super) struct UnitSavepoint {
-    pub(super) is_open: bool,
+struct UnitSavepoint {
+    /// Set if the caller has opened a savepoint, so that the unit needs none of its own.
+    is_nested: bool,
+    is_open: bool,
     /// Set if the unit has multiple statements, in which case a failure rolls back all of them.
-    pub(super) is_multi_statement: bool,
+    is_multi_statement: bool,
+    /// The union of the flags of the unit's statements.
+    flags: StatementFlags,
+}
+
+impl StatementScope for UnitSavepoint {
+    /// As in rqlite, a trailing comment counts as a statement with an empty result.
+    fn has_statement(tail: &str) -> bool {
+        !tail.trim_matches(is_blank).is_empty()
+    }
+
+    fn begin_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+    ) -> Result<Option<SqlError>, Error> {
+        if info.flags.has(StatementFlags::SCHEMA) && executor.schema_bytes_left == 0 {
+            return Ok(Some(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE)));
+        }
+        self.flags = self.flags.union(info.flags);
+        self.is_multi_statement |= info.has_more;
+        let is_needed =
+            executor.savepoint_policy == SavepointPolicy::Always || info.flags.needs_savepoint() || info.has_more;
+        if is_needed && !self.is_nested && !self.is_open {
+            executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
+            self.is_open = true;
+        }
+        Ok(None)
+    }
 }
 
 /// The outcome of executing one unit (one SQL string of a request). `NeedsSavepoints` and `RolledBack` have the same
@@ -182,8 +211,6 @@ pub(super) struct StatementOutput {
     pub(super) outcome: OutcomeKind,
     /// Whether the rows come from a RETURNING clause.
     is_returning: bool,
-    pub(super) is_explain: bool,
-    pub(super) flags: StatementFlags,
 }
 
 /// A statement's error, with any rows that it returned before failing.
@@ -210,12 +237,6 @@ pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
     open: "SAVEPOINT quorlite_unit",
     rollback: "ROLLBACK TO quorlite_unit",
     release: "RELEASE quorlite_unit",
-};
-/// A savepoint that is opened only for its side effect: it forces virtual tables to write out their in-memory changes.
-pub(super) const FLUSH_SAVEPOINT: Savepoint = Savepoint {
-    open: "SAVEPOINT quorlite_flush",
-    rollback: "ROLLBACK TO quorlite_flush",
-    release: "RELEASE quorlite_flush",
 };
 
 /// The PRAGMA that stops deferring foreign key checks and resets SQLite's count of deferred violations.
@@ -311,7 +332,9 @@ impl<'a> EntryExecutor<'a> {
                 self.rollback_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
                 Some(SqlError::new(MISSING_COMMIT_MESSAGE).into())
             }
-            (true, false) => self.release_savepoint(&ENTRY_SAVEPOINT, self.flags)?.map(WriteReply::from),
+            (true, false) => self
+                .release_savepoint(&ENTRY_SAVEPOINT, self.flags)?
+                .map(WriteReply::from),
         };
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
@@ -381,7 +404,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Appends a unit's result to the reply and adds it to the effect hash.
-    fn append_result(&mut self, result: Result<StatementOutput, StatementFailure>, started_at: Instant) {
+    fn append_result(&mut self, result: StatementOutcome, started_at: Instant) {
         let kind = match result {
             Ok(output) => {
                 match &output.outcome {
@@ -401,11 +424,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
-    fn capture_rolled_back_unit(
-        &self,
-        result: Result<StatementOutput, StatementFailure>,
-        started_at: Instant,
-    ) -> RolledBackUnit {
+    fn capture_rolled_back_unit(&self, result: StatementOutcome, started_at: Instant) -> RolledBackUnit {
         let kind = result.map_or_else(StatementFailure::into_outcome, |output| output.outcome);
         RolledBackUnit {
             outcome: make_timed_result(kind, started_at),
@@ -443,12 +462,13 @@ impl<'a> EntryExecutor<'a> {
     /// savepoint and must roll back to it if the unit fails.
     pub(super) fn run_unit(&mut self, text: &'a Text, in_savepoint: bool) -> Result<UnitOutcome, Error> {
         let started_at = Instant::now();
-        // SQLite stops parsing at the first NUL.
-        let sql = text.sql.split('\0').next().unwrap_or_default();
-        let mut savepoint = UnitSavepoint::default();
+        let mut savepoint = UnitSavepoint {
+            is_nested: in_savepoint,
+            ..UnitSavepoint::default()
+        };
         self.reply_truncated = false;
         self.changed_rows = 0;
-        let mut result = self.run_statements(sql, text, in_savepoint, &mut savepoint)?;
+        let mut result = self.run_statements(text, &mut savepoint)?;
         if self.needs_byte_count {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
@@ -458,7 +478,7 @@ impl<'a> EntryExecutor<'a> {
             )));
         }
         let violation = match &result {
-            Ok(output) => self.validate_success(output.flags, in_savepoint)?,
+            Ok(_) => self.validate_success(savepoint.flags, in_savepoint)?,
             Err(_) => self.validate_partial_write(in_savepoint),
         };
         // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes.
@@ -469,13 +489,9 @@ impl<'a> EntryExecutor<'a> {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
         if savepoint.is_open {
-            let keep_changes = match &result {
-                Ok(_) => true,
-                // `OR FAIL` keeps the rows written before the failing row. After any other error SQLite has already
-                // reverted the statement, except for changes that a virtual table did not roll back.
-                Err(failure) => !savepoint.is_multi_statement && failure.error.primary_code() == SQLITE_CONSTRAINT,
-            };
-            if !keep_changes || violation.is_some() || self.reply_truncated {
+            let keeps_changes =
+                self.keeps_changes(&result, savepoint.flags) && (result.is_ok() || !savepoint.is_multi_statement);
+            if !keeps_changes || violation.is_some() {
                 self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
@@ -509,100 +525,15 @@ impl<'a> EntryExecutor<'a> {
         Ok(outcome)
     }
 
-    /// Executes the statements of a unit (one SQL string) in order, stopping at the first failure. Returns the result
-    /// of the last statement executed. On success, the result carries the combined flags of all the statements.
-    fn run_statements(
-        &mut self,
-        sql: &str,
-        text: &'a Text,
-        in_savepoint: bool,
-        savepoint: &mut UnitSavepoint,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        if let Some(output) = self.alter_column(sql, in_savepoint, savepoint)? {
-            return Ok(output);
-        }
-        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
-            Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(error.into())),
+    /// Returns whether the changes of a statement with `flags` remain after `outcome`.
+    ///
+    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After any other error SQLite has
+    /// already reverted the statement, except for changes that a virtual table did not roll back.
+    pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
+        let may_keep_rows = |failure: &StatementFailure| {
+            failure.error.primary_code() == SQLITE_CONSTRAINT && !flags.has(StatementFlags::SCHEMA)
         };
-        let nul_terminated = OnceCell::new();
-        let mut rest = sql;
-        let mut all_flags = StatementFlags::default();
-        loop {
-            let (statement, flags, tail) = match self.engine.prepare(rest) {
-                Ok(prepared) => prepared,
-                Err(error) => return self.classify_failure(error.into()),
-            };
-            let has_more = !tail.trim_matches(is_blank).is_empty();
-            if flags.has(StatementFlags::SCHEMA) && self.schema_bytes_left == 0 {
-                return Ok(Err(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE).into()));
-            }
-            all_flags = all_flags.union(flags);
-            self.flags = self.flags.union(flags);
-            if (self.savepoint_policy == SavepointPolicy::Always || flags.needs_savepoint() || has_more)
-                && !in_savepoint
-                && !savepoint.is_open
-            {
-                self.engine.run_internal(UNIT_SAVEPOINT.open)?;
-                savepoint.is_open = true;
-            }
-            savepoint.is_multi_statement |= has_more;
-            // A schema change may have to rewrite rows that exceed the normal length limit.
-            let length_guard = flags
-                .has(StatementFlags::UNSPLITTABLE_DDL)
-                .then(|| self.engine.allow_long_values());
-            let length_guard = length_guard.transpose()?;
-            self.engine.save_last_schema_rowid(flags, rest)?;
-            let output = match statement {
-                None => Ok(StatementOutput::empty()),
-                Some(mut statement) if flags.has(StatementFlags::DROP_TABLE) => {
-                    self.drop_table(&mut statement, flags, &mut bindings)
-                }
-                Some(mut statement) => self.run_statement(&mut statement, flags, &mut bindings),
-            };
-            drop(length_guard);
-            self.finalize_changes(&output, flags, &rest[..rest.len() - tail.len()])?;
-            let output = self.apply_setting_or_transaction_control(output, flags)?;
-            self.flag_deferred_violations();
-            self.engine.reload_schema(flags)?;
-            if flags.has(StatementFlags::SCHEMA) {
-                self.schema_bytes_left = self.schema_bytes_left.saturating_sub(self.engine.schema_bytes()?);
-            }
-            match output {
-                Err(failure) => return self.classify_failure(failure),
-                Ok(output) if !has_more => {
-                    return Ok(Ok(StatementOutput {
-                        flags: all_flags,
-                        ..output
-                    }));
-                }
-                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
-                // all of the remaining SQL each time it prepares a statement.
-                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
-                Ok(_) => rest = tail,
-            }
-        }
-    }
-
-    /// Carries out a PRAGMA that changes a setting, or a BEGIN, COMMIT or ROLLBACK. The authorizer turned these
-    /// statements into no-ops for SQLite, because their effect must not outlast the log entry.
-    fn apply_setting_or_transaction_control(
-        &mut self,
-        output: Result<StatementOutput, StatementFailure>,
-        flags: StatementFlags,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        if !output.as_ref().is_ok_and(|output| !output.is_explain) {
-            return Ok(output);
-        }
-        if flags.has(StatementFlags::CHANGES_SETTING) {
-            self.engine.apply_settings(self.engine.context.requested_settings())?;
-        }
-        match flags.is_transaction_control() {
-            true => Ok(self
-                .emulate_transaction_control(flags)?
-                .map_or(output, |error| Err(error.into()))),
-            false => Ok(output),
-        }
+        !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)
     }
 
     /// Executes DROP TABLE, and fails if foreign key actions modified other tables. This check protects users of
@@ -613,7 +544,7 @@ impl<'a> EntryExecutor<'a> {
         statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<StatementOutput, StatementFailure> {
+    ) -> StatementOutcome {
         let dropped = &self.engine.context.dropped_table;
         let before = self.engine.total_changes();
         dropped.start_counting();
@@ -642,7 +573,7 @@ impl<'a> EntryExecutor<'a> {
         statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<StatementOutput, StatementFailure> {
+    ) -> StatementOutcome {
         if flags.has(StatementFlags::FTS_RANK.union(StatementFlags::DML))
             || flags.has(StatementFlags::FTS_RANK.union(StatementFlags::SCHEMA))
         {
@@ -706,8 +637,6 @@ impl<'a> EntryExecutor<'a> {
             Ok(()) => Ok(StatementOutput {
                 outcome: self.build_outcome(rows, readonly),
                 is_returning: is_dml && has_columns,
-                is_explain: explain,
-                flags,
             }),
             Err(error) => Err(StatementFailure {
                 error,
@@ -731,10 +660,7 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns the outer error if `failure` is a node failure, such as a disk error (invariant D4). Otherwise returns
     /// the statement's error, with a more specific message if the authorizer or a limit caused the failure.
-    pub(super) fn classify_failure(
-        &mut self,
-        mut failure: StatementFailure,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+    pub(super) fn classify_failure(&mut self, mut failure: StatementFailure) -> Result<StatementOutcome, Error> {
         self.engine.check_node_failure(&failure.error)?;
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
@@ -817,7 +743,8 @@ impl<'a> EntryExecutor<'a> {
 
     fn deferred_violation_error(&self) -> Option<SqlError> {
         fault!(DeferredForeignKey, return None);
-        connection::has_deferred_violations(self.engine.connection()).then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
+        connection::has_deferred_violations(self.engine.connection())
+            .then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
     }
 
     /// Releases a savepoint. If a deferred foreign key is violated or a virtual table cannot write its changes, rolls
@@ -829,8 +756,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<Option<SqlError>, Error> {
         let violation = match self.deferred_violation_error() {
             Some(error) => Some(error),
-            None if flags.has(StatementFlags::VIRTUAL) => self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?.err(),
-            None => None,
+            None => self.engine.flush_virtual_tables(flags)?.err(),
         };
         if let Some(error) = violation {
             self.rollback_savepoint(savepoint, flags)?;
@@ -869,8 +795,6 @@ impl StatementOutput {
         Self {
             outcome: OutcomeKind::Changes(WriteCounters::default()),
             is_returning: false,
-            is_explain: false,
-            flags: StatementFlags::default(),
         }
     }
 }

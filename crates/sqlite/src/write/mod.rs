@@ -2,7 +2,7 @@
 //!
 //! Start with [`writer`], which owns the write connection and its transactions. `execute` runs an ordinary write,
 //! `script` loads an SQL dump, and `transaction` replays an interactive transaction. All three run their statements
-//! through `engine`.
+//! through the loop in `statement`.
 
 mod alter_column;
 pub(crate) mod authorizer;
@@ -11,6 +11,7 @@ pub(crate) mod changes;
 pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod script;
+mod statement;
 pub(crate) mod transaction;
 pub mod values;
 pub mod writer;

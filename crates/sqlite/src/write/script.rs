@@ -19,7 +19,6 @@ use command::request::{
 };
 use command::rows::CellRef;
 use command::sql;
-use rusqlite::config::DbConfig;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::error::Error;
@@ -29,8 +28,8 @@ use crate::system_tables::{self, ReplicaState};
 use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT,
-    Savepoint, SavepointPolicy, UnitOutcome,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
+    UnitOutcome,
 };
 
 #[cfg(test)]
@@ -299,17 +298,22 @@ impl<'a> ScriptRun<'a> {
             return Ok(Ok(()));
         }
         let tables = std::mem::take(&mut self.pending_virtual_tables);
-        self.set_schema_writable(true)?;
+        self.engine.set_schema_writable(true)?;
         for (name, sql) in &tables {
             let before = self.engine.total_changes();
             let values = [CellRef::Text(name), CellRef::Text(sql)];
             self.engine.run_internal_with_values(INSERT_SCHEMA_ROW, &values)?;
             if self.engine.total_changes() == before {
-                self.set_schema_writable(false)?;
+                self.engine.set_schema_writable(false)?;
                 return abort_with(&format!("table {} already exists", String::from_utf8_lossy(name)));
             }
+            self.engine
+                .context
+                .row_changes
+                .add_schema_change(&String::from_utf8_lossy(sql));
         }
-        self.set_schema_writable(false)?;
+        self.engine.set_schema_writable(false)?;
+        self.engine.increment_schema_version()?;
         self.engine.run_internal("PRAGMA writable_schema=RESET")?;
         // Force SQLite to parse the new schema. An error here is caused by the dump, not by the node.
         let read = self.engine.without_authorizer(|cached_connection| {
@@ -338,24 +342,11 @@ impl<'a> ScriptRun<'a> {
         if let Some(error) = executor.validate_success(self.flags, false)? {
             return Ok(Err(error));
         }
-        if self.flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
-        {
+        if let Err(error) = self.engine.flush_virtual_tables(self.flags)? {
             return Ok(Err(error));
         }
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
-    }
-
-    /// Allows or forbids internal writes to `sqlite_schema`.
-    fn set_schema_writable(&self, writable: bool) -> Result<(), Error> {
-        self.set_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !writable)?;
-        self.set_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, writable)
-    }
-
-    fn set_config(&self, setting: DbConfig, on: bool) -> Result<(), Error> {
-        let result = self.engine.connection().set_db_config(setting, on);
-        result.map(drop).map_err(Error::sqlite("configure the writer"))
     }
 
     /// Returns the outer error if `error` is a node failure, such as a disk error (invariant D4). Otherwise aborts the

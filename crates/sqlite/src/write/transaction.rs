@@ -22,7 +22,6 @@
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
 
-use std::cell::OnceCell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
@@ -33,27 +32,25 @@ use command::request::{
 use command::{fault, sql};
 use prost::Message;
 use rusqlite::Connection;
-use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
+use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::ForkStatementResult;
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::Setting;
 use crate::write::budget::{EXECUTE_TIMEOUT_MESSAGE, STEPS_PER_TICK};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT,
-    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutput,
-    UNIT_SAVEPOINT, UnitSavepoint,
+    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
+    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::values::{Bindings, ReportedCount};
+use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
 use crate::write::writer::DatabaseWriter;
 
 /// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
@@ -118,6 +115,8 @@ struct ExecutionSummary {
     is_node_local: bool,
     /// Set if the transaction may commit only if the database has not changed since the fork was created.
     requires_unchanged: bool,
+    /// SQLite's `total_changes()` before the running statement.
+    total_changes_before: i64,
     steps: u64,
     read_steps: u64,
 }
@@ -170,7 +169,7 @@ impl TransactionRun {
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
-        executor.flags = self.flags;
+        (executor.flags, executor.is_in_transaction) = (self.flags, true);
         let budget = &engine.context.budget;
         let left = self.ticks_left.unwrap_or_else(|| budget.ticks_left());
         let granted = match statement.steps_max {
@@ -187,14 +186,16 @@ impl TransactionRun {
             query_ticks: query_steps.div_ceil(STEPS_PER_TICK as u64),
             ..ExecutionSummary::default()
         };
-        let outcome = executor.run_in_transaction(statement.text, &mut summary)?;
+        let outcome = executor.run_statements(statement.text, &mut summary)?;
         let exceeded_limit = executor.exceeded_limit();
         executor.store_counters();
         self.flags = executor.flags;
         self.ticks_left = Some(left - granted.saturating_sub(budget.ticks_left()));
         self.read_steps += summary.read_steps;
         let is_node_local = summary.is_node_local && outcome.is_ok();
-        let mut result = StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
+        let mut result =
+            StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
+        let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
         let digest = result_digest(&result, &self.state, is_node_local);
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let has_timed_out = statement.steps_max > 0 && budget.is_out_of_steps();
@@ -202,7 +203,7 @@ impl TransactionRun {
             client_result: ForkStatementResult {
                 result,
                 digest,
-                can_skip: !summary.must_replay,
+                can_skip: !summary.must_replay && !is_prepare_error,
                 requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
                 has_written: summary.has_written,
                 ended_transaction: engine.is_rolled_back(),
@@ -218,11 +219,7 @@ impl TransactionRun {
 /// and is left out of the hash.
 ///
 /// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
-fn result_digest(
-    result: &StatementResult,
-    state: &ReplicaState,
-    is_node_local: bool,
-) -> [u8; 16] {
+fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
     if !is_node_local {
         hash.update(&result.encode_to_vec());
@@ -237,171 +234,68 @@ fn result_digest(
 
 /// Returns the error that COMMIT would fail with if a deferred foreign key is currently violated.
 pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlError> {
-    connection::has_deferred_violations(connection).then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
+    connection::has_deferred_violations(connection)
+        .then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
 }
 
-impl<'a> EntryExecutor<'a> {
-    /// Executes the statements in `text` until one fails. Returns the result of the last statement executed.
-    fn run_in_transaction(
-        &mut self,
-        text: &'a Text,
-        summary: &mut ExecutionSummary,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        // SQLite stops parsing at the first NUL.
-        let sql = text.sql.split('\0').next().unwrap_or_default();
-        if AlterColumn::parse(sql).is_some() {
-            summary.record_statement(StatementFlags::SCHEMA, false, false);
-            if summary.is_read_only {
-                return Ok(Err(SqlError::with_code(SQLITE_READONLY, READ_ONLY_MESSAGE).into()));
-            }
-            let mut savepoint = UnitSavepoint::default();
-            if let Some(output) = self.alter_column(sql, false, &mut savepoint)? {
-                return self.close_statement_savepoint(output, StatementFlags::SCHEMA);
-            }
-        }
-        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
-            Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(error.into())),
-        };
-        let nul_terminated = OnceCell::new();
-        let mut rest = sql;
-        loop {
-            let (statement, flags, tail) = match self.engine.prepare(rest) {
-                Ok(prepared) => prepared,
-                Err(error) => {
-                    summary.must_replay = true;
-                    return self.classify_failure(error.into());
-                }
-            };
-            self.engine.save_last_schema_rowid(flags, rest)?;
-            let output = match statement {
-                None => Ok(StatementOutput::empty()),
-                Some(statement) => self.run_in_savepoint(statement, flags, &mut bindings, summary)?,
-            };
-            if output.as_ref().is_ok_and(|output| !output.is_explain) {
-                self.engine.record_statement(flags, &rest[..rest.len() - tail.len()])?;
-            }
-            // A trailing comment must not replace the last statement's result.
-            let is_last = self.engine.is_rolled_back() || sql::tokenize(tail).all(|word| [";", "\0"].contains(&word));
-            match output {
-                Err(failure) => return self.classify_failure(failure),
-                Ok(output) if is_last => return Ok(Ok(output)),
-                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
-                // all of the remaining SQL each time it prepares a statement.
-                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
-                Ok(_) => rest = tail,
-            }
-        }
+/// In an interactive transaction, each write runs inside its own savepoint and is validated on its own.
+impl StatementScope for ExecutionSummary {
+    /// A trailing comment must not replace the last statement's result.
+    fn has_statement(tail: &str) -> bool {
+        sql::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
     }
 
-    /// Executes one statement. A write runs inside a savepoint, so that a failure can be rolled back completely.
-    fn run_in_savepoint(
+    fn begin_statement(
         &mut self,
-        mut statement: CachedStatement<'_>,
-        flags: StatementFlags,
-        bindings: &mut Bindings<'a>,
-        summary: &mut ExecutionSummary,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        let is_explain = statement.is_explain();
-        let is_read = is_explain || statement.is_readonly();
-        let is_query = summary.record_statement(flags, is_explain, is_read);
-        if let Some(error) = disallowed_statement_error(flags, is_explain, !is_read && summary.is_read_only) {
-            return Ok(Err(error.into()));
-        }
-        self.flags = self.flags.union(flags);
-        self.reply_truncated = false;
-        if !is_read {
-            self.engine.run_internal(UNIT_SAVEPOINT.open)?;
-        }
-        // A schema change may have to rewrite rows that exceed the normal length limit.
-        let length_guard = flags
-            .has(StatementFlags::UNSPLITTABLE_DDL)
-            .then(|| self.engine.allow_long_values());
-        let length_guard = length_guard.transpose()?;
-        let before = self.engine.total_changes();
-        let budget = &self.engine.context.budget;
-        let ticks_left = budget.ticks_left();
-        if is_query {
-            budget.set_ticks_left(summary.query_ticks);
-        }
-        let output = if flags.has(StatementFlags::DROP_TABLE) {
-            self.drop_table(&mut statement, flags, bindings)
-        } else {
-            self.run_statement(&mut statement, flags, bindings)
-        };
-        drop(length_guard);
-        if is_query {
-            summary.query_ticks = budget.ticks_left();
-            budget.set_ticks_left(ticks_left);
-        }
-        summary.add_steps(u64::from(statement.steps()), is_read);
-        drop(statement);
-        // Even a SELECT can write, through a function or a virtual table.
-        let has_changed = self.engine.total_changes() != before;
-        summary.must_replay |= has_changed;
-        summary.has_written |= has_changed;
-        self.engine.finalize_changes(output.is_err())?;
-        if self.engine.is_rolled_back() || self.exceeded_limit().is_some() {
-            return Ok(output);
-        }
-        if output.is_ok() && !is_explain {
-            self.apply_side_effects(flags)?;
-        }
-        self.flag_deferred_violations();
-        self.engine.reload_schema(flags)?;
-        let violation = match &output {
-            Ok(_) => self.validate_success(flags, true)?,
-            Err(_) => self.validate_partial_write(true),
-        };
-        let output = violation.map_or(output, |error| Err(error.into()));
-        if is_read {
-            Ok(output)
-        } else {
-            self.close_statement_savepoint(output, flags)
-        }
-    }
-
-    /// Handles the effects of a successful statement that SQLite does not handle itself. Applies the setting requested
-    /// by a PRAGMA, which the authorizer turned into a no-op, and reloads the schema after ROLLBACK TO.
-    fn apply_side_effects(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::CHANGES_SETTING) {
-            // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
-            let enforces_foreign_keys = self.engine.context.settings().has(Setting::ForeignKeys);
-            let wanted = self.engine.context.requested_settings();
-            self.engine
-                .apply_settings(wanted.with(Setting::ForeignKeys, enforces_foreign_keys))?;
-        }
-        if flags.has(StatementFlags::ROLLBACK_TO) {
-            self.engine.reload_schema_after_rollback(self.flags)?;
-        }
-        Ok(())
-    }
-
-    /// Releases the savepoint around a statement if the statement's changes must be kept, and otherwise rolls back to
-    /// the savepoint.
-    fn close_statement_savepoint(
-        &mut self,
-        output: Result<StatementOutput, StatementFailure>,
-        flags: StatementFlags,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        let keep_changes = match &output {
-            Ok(_) => true,
-            // `OR FAIL` keeps the rows written before the failing row.
-            Err(failure) => failure.error.primary_code() == SQLITE_CONSTRAINT && !self.reply_truncated,
-        };
-        if !keep_changes {
-            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
-            return Ok(output);
-        }
-        // Force virtual tables to write out their in-memory changes.
-        if flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+    ) -> Result<Option<SqlError>, Error> {
+        self.record_statement(info);
+        if let Some(error) = disallowed_statement_error(info.flags, info.is_explain, !info.is_read && self.is_read_only)
         {
-            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
-            return Ok(Err(error.into()));
+            return Ok(Some(error));
         }
-        self.engine.run_internal(UNIT_SAVEPOINT.release)?;
-        Ok(output)
+        if !info.is_read {
+            executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
+        }
+        self.total_changes_before = executor.engine.total_changes();
+        self.swap_query_budget(executor, info);
+        Ok(None)
+    }
+
+    fn end_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+        steps: u32,
+        outcome: StatementOutcome,
+    ) -> Result<StatementOutcome, Error> {
+        self.swap_query_budget(executor, info);
+        self.steps += u64::from(steps);
+        self.read_steps += if info.is_read { u64::from(steps) } else { 0 };
+        // Even a SELECT can write, through a function or a virtual table.
+        let has_changed = executor.engine.total_changes() != self.total_changes_before;
+        self.must_replay |= has_changed;
+        self.has_written |= has_changed;
+        if executor.engine.is_rolled_back() || executor.exceeded_limit().is_some() {
+            return Ok(outcome);
+        }
+        let violation = match &outcome {
+            Ok(_) => executor.validate_success(info.flags, true)?,
+            Err(_) => executor.validate_partial_write(true),
+        };
+        let mut outcome = violation.map_or(outcome, |error| Err(error.into()));
+        if info.is_read {
+            return Ok(outcome);
+        }
+        if executor.keeps_changes(&outcome, info.flags) {
+            match executor.engine.flush_virtual_tables(info.flags)? {
+                Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| outcome),
+                Err(error) => outcome = Err(error.into()),
+            }
+        }
+        executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+        Ok(outcome)
     }
 }
 
@@ -422,25 +316,40 @@ fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbid
     })
 }
 
+/// Returns whether a statement is a query without side effects, which need not be replayed if the database is
+/// unchanged.
+fn is_query(
+    StatementInfo {
+        flags,
+        is_explain,
+        is_read,
+        ..
+    }: StatementInfo,
+) -> bool {
+    let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
+    is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control()
+}
+
 impl ExecutionSummary {
-    /// Records a statement that is about to run. Returns whether the statement is a query without side effects, which
-    /// need not be replayed if the database is unchanged.
-    fn record_statement(&mut self, flags: StatementFlags, is_explain: bool, is_read: bool) -> bool {
-        let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
-        let is_query = is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control();
-        self.must_replay |= !is_query;
-        self.has_written |= !is_read;
+    /// Records a statement that is about to run.
+    fn record_statement(&mut self, info: StatementInfo) {
+        self.must_replay |= !is_query(info);
+        self.has_written |= !info.is_read;
         // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but
         // does not return them to the client.
-        let is_node_local = flags.has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
-        self.is_node_local = is_explain || is_node_local && !flags.has(StatementFlags::SCHEMA);
+        let is_node_local = info
+            .flags
+            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
+        self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
         self.requires_unchanged |= self.is_node_local;
-        is_query
     }
 
-    fn add_steps(&mut self, steps: u64, is_read: bool) {
-        self.steps += steps;
-        self.read_steps += if is_read { steps } else { 0 };
+    /// Exchanges the write budget with the budget for queries, before and after a query runs.
+    fn swap_query_budget(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo) {
+        if is_query(info) {
+            let budget = &executor.engine.context.budget;
+            budget.set_ticks_left(std::mem::replace(&mut self.query_ticks, budget.ticks_left()));
+        }
     }
 }
 
@@ -564,7 +473,7 @@ impl TransactionRun {
         }
         let is_committed = all_match
             && deferred_violation_error(engine.connection()).is_none()
-            && self.flush_virtual_tables(engine)?;
+            && engine.flush_virtual_tables(self.flags)?.is_ok();
         if is_committed {
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
         } else {
@@ -616,10 +525,5 @@ impl TransactionRun {
             }
         }
         Ok(true)
-    }
-
-    /// Forces virtual tables to write out their in-memory changes. Returns whether that succeeded.
-    fn flush_virtual_tables(&self, engine: Engine<'_>) -> Result<bool, Error> {
-        Ok(!self.flags.has(StatementFlags::VIRTUAL) || engine.try_run_internal(FLUSH_SAVEPOINT.open)?.is_ok())
     }
 }

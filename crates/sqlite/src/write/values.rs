@@ -70,10 +70,10 @@ impl<'v> Bindings<'v> {
         let has_invalid_name =
             |value: &&Parameter| value.name.chars().next().is_some_and(|first| !first.is_alphabetic());
         if let Some(value) = values.iter().find(has_invalid_name) {
-            return Err(SqlError::with_code(SQLITE_RANGE, format!(
-                "name {:?} does not begin with a letter",
-                value.name
-            )));
+            return Err(SqlError::with_code(
+                SQLITE_RANGE,
+                format!("name {:?} does not begin with a letter", value.name),
+            ));
         }
         Ok(Self {
             values,
@@ -99,9 +99,10 @@ impl<'v> Bindings<'v> {
                 ReportedCount::Supplied => self.values.len(),
             };
             let hint = if self.values.is_empty() { NO_VALUES_HINT } else { "" };
-            return Err(SqlError::with_code(SQLITE_RANGE, format!(
-                "not enough args to execute query: want {required} got {got}{hint}"
-            )));
+            return Err(SqlError::with_code(
+                SQLITE_RANGE,
+                format!("not enough args to execute query: want {required} got {got}{hint}"),
+            ));
         }
         let window = self.consumed..self.consumed + required;
         self.consumed = window.end;
@@ -161,11 +162,14 @@ pub fn parameter_as_cell(parameter: &Parameter) -> CellRef<'_> {
 /// Returns the error for an unbound parameter. SQLite would silently use NULL, which would hide a mistyped name.
 fn unbound_parameter_error<'v>(target: &impl Bind<'v>, index: usize) -> SqlError {
     let name = target.parameter_name(index);
-    SqlError::with_code(SQLITE_RANGE, if name.starts_with(PARAMETER_PREFIXES) {
-        format!("parameter {name} has no value: send null to bind NULL")
-    } else {
-        format!("parameter {index} has no value: positional values must come before named values")
-    })
+    SqlError::with_code(
+        SQLITE_RANGE,
+        if name.starts_with(PARAMETER_PREFIXES) {
+            format!("parameter {name} has no value: send null to bind NULL")
+        } else {
+            format!("parameter {index} has no value: positional values must come before named values")
+        },
+    )
 }
 
 /// Binds `value` to every parameter with its name, regardless of prefix.
@@ -276,7 +280,11 @@ pub fn result_bytes(result: &StatementResult) -> usize {
         Some(OutcomeKind::Changes(_)) | None => return 0,
     };
     let cells = rows.rows.iter().flat_map(|row| &row.cells);
-    let strings = rows.names.iter().chain(&rows.types).chain(rows.error.iter().map(|error| &error.message));
+    let strings = rows
+        .names
+        .iter()
+        .chain(&rows.types)
+        .chain(rows.error.iter().map(|error| &error.message));
     cells
         .map(|cell| cell_memory_bytes(&cell.into()) as usize)
         .sum::<usize>()

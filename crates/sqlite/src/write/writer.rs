@@ -36,7 +36,7 @@ use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::ffi::{functions, vfs};
+use crate::ffi::{functions, savepoints, vfs};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
@@ -221,16 +221,21 @@ impl DatabaseWriter {
         }
     }
 
-    /// Begins a transaction.
+    /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
+        let engine = self.engine();
+        engine.close_temp_database()?;
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
-        let engine = self.engine();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         engine.apply_settings(self.settings)?;
-        engine.run_internal("BEGIN IMMEDIATE")
+        engine.run_internal("BEGIN IMMEDIATE")?;
+        if self.captures_changes() {
+            engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
+        }
+        Ok(())
     }
 
     /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -387,9 +392,10 @@ impl DatabaseWriter {
 
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
-    /// which would violate determinism (invariant D3).
+    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables, because
+    /// they can be discarded only between transactions.
     pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction()
+        self.context.needs_own_transaction() || self.engine().has_temp_database()
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
@@ -539,6 +545,7 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
 pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
+    savepoints::install(connection, context)?;
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

@@ -91,13 +91,6 @@ impl Checkpoints {
         self.forks = Some(forks);
     }
 
-    /// Discards pooled forks, so that new forks plan queries with the statistics of the latest ANALYZE.
-    pub(super) fn clear_forks(&self) {
-        if let Some(forks) = &self.forks {
-            forks.invalidate_connections();
-        }
-    }
-
     /// Returns whether [`Self::advance`] has work to do.
     pub(super) fn is_due(&self, writer: &DatabaseWriter) -> bool {
         self.running_backfill.is_some() || writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)

@@ -766,10 +766,7 @@ impl Applier {
         };
         match only.sql.as_str() {
             "VACUUM" => published.last_maintenance.lock().vacuum = Some(Instant::now()),
-            "ANALYZE" => {
-                published.last_maintenance.lock().analyze = Some(Instant::now());
-                self.database().checkpoints.clear_forks();
-            }
+            "ANALYZE" => published.last_maintenance.lock().analyze = Some(Instant::now()),
             _ => {}
         }
     }

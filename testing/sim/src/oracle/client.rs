@@ -247,7 +247,10 @@ pub fn read_database_contents(running: &RunningNode) -> Result<Option<ContentSam
 
 /// Returns all errors in the reply to a request.
 pub fn reply_errors(reply: &WriteReply) -> Vec<String> {
-    let of_statements = reply.outcomes.iter().filter_map(|outcome| Some(outcome.error()?.message.clone()));
+    let of_statements = reply
+        .outcomes
+        .iter()
+        .filter_map(|outcome| Some(outcome.error()?.message.clone()));
     let of_request = reply.error.iter().map(|failure| failure.message.clone());
     of_statements.chain(of_request).collect()
 }

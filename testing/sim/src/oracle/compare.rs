@@ -110,7 +110,9 @@ pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<
             .get(position)
             .and_then(|outcome| outcome.kind.as_ref());
         let is_same = match (actual_kind, expected_kind) {
-            (Some(OutcomeKind::Error(_)), Some(OutcomeKind::Error(error))) if error.message == REJECTED_PLACEHOLDER => true,
+            (Some(OutcomeKind::Error(_)), Some(OutcomeKind::Error(error))) if error.message == REJECTED_PLACEHOLDER => {
+                true
+            }
             // The reference does not record whether SQLite was preparing or running the statement.
             (Some(OutcomeKind::Error(actual)), Some(OutcomeKind::Error(expected))) => {
                 (actual.code, &actual.message) == (expected.code, &expected.message)

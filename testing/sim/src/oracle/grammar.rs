@@ -399,7 +399,7 @@ impl Grammar {
             0 => "INSERT INTO nowhere VALUES(1)".to_owned(),
             1 => format!("UPDATE {table} SET no_column = {small}"),
             2 => "this is no statement".to_owned(),
-            3 => "CREATE TEMP TABLE passing(x)".to_owned(),
+            3 => "CREATE TEMP VIEW passing AS SELECT 1".to_owned(),
             4 => "BEGIN".to_owned(),
             5 => "SAVEPOINT mine".to_owned(),
             6 => "ATTACH ':memory:' AS other".to_owned(),

@@ -29,7 +29,7 @@ pub const REJECTED_PLACEHOLDER: &str = "(rejected)";
 /// Prefixes of the statements that are forbidden in a write.
 const FORBIDDEN_PREFIXES: &[&str] = &[
     "ATTACH",
-    "CREATE TEMP",
+    "CREATE TEMP VIEW",
     "DETACH",
     "PRAGMA JOURNAL_MODE",
     "RELEASE",
@@ -437,10 +437,13 @@ fn bind_parameters(statement: &mut Statement<'_>, values: &[Parameter]) -> Resul
     if values.len() < wanted {
         let advice = if values.is_empty() { NO_VALUES_HINT } else { "" };
         return Err(StatementError {
-            error: SqlError::with_code(SQLITE_RANGE, format!(
-                "not enough args to execute query: want {wanted} got {}{advice}",
-                values.len()
-            )),
+            error: SqlError::with_code(
+                SQLITE_RANGE,
+                format!(
+                    "not enough args to execute query: want {wanted} got {}{advice}",
+                    values.len()
+                ),
+            ),
             partial_rows: None,
         });
     }

@@ -66,6 +66,7 @@ fn single_row_insert_is_encoded_as_one_message() {
 fn an_entry_with_several_messages_has_numbered_parts() {
     let view = ChangeView {
         tables: Box::new(|table| table == "orders"),
+        is_filtered: true,
         includes_schema: true,
         row_ids_only: true,
     };

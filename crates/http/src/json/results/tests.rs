@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use command::error::SqlError;
 use CellRef::{Blob, Integer, Null, Real, Text};
+use command::error::SqlError;
 use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 

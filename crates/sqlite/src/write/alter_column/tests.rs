@@ -7,7 +7,7 @@ const TABLE_SQL: &str = "CREATE TABLE \"a (b\"(id INTEGER PRIMARY KEY, `name` TE
 /// Parses `ALTER COLUMN {definition}` and returns [`TABLE_SQL`] with the column's definition replaced.
 fn altered_table_sql(definition: &str) -> Result<String, String> {
     let text = format!("ALTER TABLE main.`a (b` ALTER COLUMN {definition};\n");
-    let change = AlterColumn::parse(&text).unwrap();
+    let (change, _) = AlterColumn::parse(&text).unwrap();
     change.replace_definition(TABLE_SQL).map(|(trial, replaced)| {
         assert_eq!(trial.replacen("quorlite_altered", "\"a (b\"", 1), replaced);
         replaced
@@ -61,7 +61,7 @@ fn parse_returns_none_for_malformed_and_unrelated_statements() {
         "ALTER TABLE t ALTER COLUMN a TO a, b",
         "ALTER TABLE t ALTER COLUMN a TO a) WITHOUT ROWID",
         "ALTER TABLE t ALTER COLUMN a TO a (",
-        "ALTER TABLE t ALTER COLUMN a TO a; DROP TABLE t",
+        "ALTER TABLE t ALTER COLUMN a TO a) DROP TABLE t",
         "ALTER TABLE t ALTER COLUMN a TO",
     ] {
         assert_eq!(AlterColumn::parse(text), None, "{text}");

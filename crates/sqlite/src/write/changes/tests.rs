@@ -82,6 +82,7 @@ fn format_changes(group: &ChangeGroup) -> Vec<String> {
         match change.kind() {
             ChangeKind::Insert => format!("+{} {} {after}", table.name, change.new_row_id),
             ChangeKind::Delete => format!("-{} {} {before}", table.name, change.old_row_id),
+            ChangeKind::Redefined | ChangeKind::Renamed => format!("{:?} {}", change.kind(), table.name),
             _ => format!(
                 "~{} {}>{} {before} {after}",
                 table.name, change.old_row_id, change.new_row_id
@@ -119,6 +120,7 @@ fn captured_rows_reflect_schema_changes_in_the_same_request() {
             "+t 1 (id=1 a=1.0 b='x' d=3.0)",
             "+t 2 (id=2 a=2.5 b=x'2' d=4.5)",
             "ALTER TABLE t ADD COLUMN e DEFAULT 9",
+            "Redefined t",
             "~t 1>1 (id=1 a=1.0 b='x' d=3.0 e=9) (id=1 a=1.0 b=NULL d=3.0 e=9)",
         ]
     );
@@ -212,7 +214,10 @@ fn rolled_back_changes_are_discarded() {
         ),
         ["+t 4 (a=6)"]
     );
-    assert_eq!(db.capture_changes(false, &["DROP TABLE t"]), ["DROP TABLE t"]);
+    assert_eq!(
+        db.capture_changes(false, &["DROP TABLE t"]),
+        ["DROP TABLE t", "Redefined t"]
+    );
 }
 
 #[test]
@@ -290,4 +295,95 @@ fn rows_inserted_by_create_table_as_are_captured() {
     assert_eq!(db.capture_changes(true, &[copy]), [""; 0]);
     let failing = ["CREATE TABLE c AS SELECT 1", "INSERT INTO missing VALUES(1)"];
     assert_eq!(db.capture_changes(true, &failing), [""; 0]);
+}
+
+#[test]
+fn rows_that_a_failed_statement_keeps_are_captured() {
+    let mut db = Fixture::new();
+    let schema = "CREATE TABLE t(id INTEGER PRIMARY KEY); CREATE TABLE audit(note); INSERT INTO t VALUES(1); \
+                  CREATE TRIGGER u BEFORE UPDATE ON t BEGIN INSERT INTO audit VALUES('u'); SELECT RAISE(FAIL, 'no'); END; \
+                  CREATE TRIGGER d BEFORE DELETE ON t BEGIN INSERT INTO audit VALUES('d'); SELECT RAISE(ABORT, 'no'); END";
+    db.capture_changes(false, &[schema]);
+    let statements = ["UPDATE t SET id=2", "DELETE FROM t", "UPDATE t SET id=2; SELECT 1"];
+    assert_eq!(db.capture_changes(false, &statements), ["+audit 1 (note='u')"]);
+}
+
+#[test]
+fn temp_tables_are_not_captured() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]);
+    let statements = [
+        "CREATE TEMP TABLE t AS SELECT a + 1 AS b FROM t",
+        "CREATE INDEX i ON t(b)",
+        "ALTER TABLE t ADD COLUMN c",
+        "INSERT INTO main.t SELECT b FROM t",
+        "ALTER TABLE t RENAME TO u",
+        "DELETE FROM u",
+        "DROP TABLE u",
+    ];
+    assert_eq!(db.capture_changes(true, &statements), ["+t 2 (a=2)"]);
+}
+
+#[test]
+fn alter_column_and_rename_are_captured() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a TEXT)", "INSERT INTO t VALUES('7')"]);
+    assert_eq!(
+        db.capture_changes(
+            false,
+            &["ALTER TABLE t ALTER COLUMN a TO a INT; ALTER TABLE t RENAME TO u"]
+        ),
+        [
+            "ALTER TABLE t ALTER COLUMN a TO a INT",
+            "~t 1>1 (a='7') (a=7)",
+            "Redefined t",
+            "ALTER TABLE t RENAME TO u",
+            "Redefined t",
+            "Renamed u"
+        ]
+    );
+    let failing = [
+        "ALTER TABLE u ALTER COLUMN a TO a TEXT CHECK(a = 'x')",
+        "CREATE UNIQUE INDEX i ON u(abs(-1 << 63))",
+    ];
+    assert_eq!(db.capture_changes(false, &failing), [""; 0]);
+}
+
+/// Replays the changes of a full-text table's shadow tables, and compares the result with the real tables.
+#[test]
+fn virtual_table_is_captured_as_its_shadow_tables() {
+    let mut db = Fixture::new();
+    let mut rows = std::collections::BTreeSet::new();
+    for sql in [
+        "CREATE VIRTUAL TABLE ft USING fts5(body)",
+        "INSERT INTO ft VALUES('one')",
+        "INSERT INTO ft VALUES('two'); BEGIN; INSERT INTO ft VALUES('three'); ROLLBACK",
+        "INSERT INTO ft VALUES('four'); CREATE TABLE other(a)",
+        "INSERT INTO ft(rowid, body) VALUES(9, 'five'), (1, 'duplicate')",
+        "DELETE FROM ft WHERE rowid = 1",
+        "INSERT INTO ft(ft) VALUES('optimize')",
+    ] {
+        let changes = db.capture_changes(false, &[sql]);
+        if sql.starts_with("CREATE") {
+            assert_eq!(changes[0], sql);
+        }
+        for change in changes {
+            assert!(!change.contains("()"), "{change}");
+            let change: Vec<&str> = change.split(' ').collect();
+            match change[0] {
+                "+ft_data" => assert!(rows.insert(change[1].parse::<i64>().unwrap()), "{sql}"),
+                "-ft_data" => assert!(rows.remove(&change[1].parse().unwrap()), "{sql}"),
+                _ => {}
+            }
+        }
+        let stored = db.writer.without_authorizer(|connection| {
+            let mut statement = connection.prepare("SELECT id FROM ft_data").unwrap();
+            statement
+                .query_map([], |row| row.get(0))
+                .unwrap()
+                .map(Result::unwrap)
+                .collect()
+        });
+        assert_eq!(rows, stored, "{sql}");
+    }
 }

@@ -14,6 +14,7 @@ mod corruption;
 mod replies;
 mod restrictions;
 mod settings;
+mod temp_tables;
 mod wal_floor;
 
 /// A database in a temporary directory.

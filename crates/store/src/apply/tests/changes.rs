@@ -287,6 +287,9 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
         }
         return;
     }
+    if !change.kind().is_row() {
+        return;
+    }
     let table = &group.tables[change.table as usize];
     let values = |cells: &[Cell]| -> Vec<rusqlite::types::Value> {
         use rusqlite::types::Value as Sql;

@@ -123,12 +123,13 @@ fn connection_local_and_external_operations_are_rejected() {
         assert!(db.execute(sql).starts_with("!ATTACH"), "{sql}");
     }
     for sql in [
-        "CREATE TEMP TABLE x(a)",
-        "CREATE TABLE temp.x(a)",
+        "CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END",
+        "CREATE VIRTUAL TABLE temp.x USING fts5(a)",
+        "CREATE VIEW temp.v AS SELECT 1",
         "CREATE TEMP VIEW v AS SELECT 1",
     ] {
         let reply = db.execute(sql);
-        assert!(reply.starts_with("!TEMP objects"), "{sql}: {reply}");
+        assert!(reply.starts_with("!TEMP views"), "{sql}: {reply}");
     }
     for sql in ["SELECT load_extension('x')", "SELECT fts3_tokenizer('x')"] {
         assert!(db.execute(sql).starts_with("!not authorized"), "{sql}");
@@ -603,4 +604,35 @@ fn deeply_nested_views_are_rejected() {
         db.execute(&format!("INSERT INTO t SELECT a FROM z{}", rejected - 1)),
         "1/1"
     );
+}
+
+#[test]
+fn internal_table_names_cannot_be_taken() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a); CREATE VIRTUAL TABLE ft USING fts5(a)");
+    let schema = db.request("SELECT name FROM sqlite_schema");
+    for name in [
+        "quorlite_run_app",
+        "Quorlite_Run_x",
+        "sqlite_quorlite_x",
+        "pragma_foreign_key_list",
+        "pragma_table_list",
+    ] {
+        for sql in [
+            "CREATE TABLE #(a)",
+            "CREATE TEMP TABLE #(a)",
+            "CREATE VIEW # AS SELECT 1",
+            "CREATE INDEX # ON t(a)",
+            "CREATE VIRTUAL TABLE # USING fts5(a)",
+            "ALTER TABLE t RENAME TO #",
+            "ALTER TABLE ft RENAME TO #",
+            "CREATE TEMP TABLE u(a); ALTER TABLE u RENAME TO #",
+        ] {
+            let sql = sql.replace('#', name);
+            assert!(db.execute(&sql).starts_with('!'), "{sql}");
+        }
+    }
+    // The shadow tables would be named `quorlite_run_data` and so on.
+    assert!(db.execute("ALTER TABLE ft RENAME TO quorlite_run").starts_with('!'));
+    assert_eq!(db.request("SELECT name FROM sqlite_schema"), schema);
 }

@@ -1,0 +1,218 @@
+//! The loop that executes the statements of a SQL string, for ordinary writes, dumps and interactive transactions.
+//!
+//! ```text
+//!  prepare ──► scope: begin ──► capture, run, reload the schema ──► scope: end ──► next statement
+//! ```
+//!
+//! The callers differ only in what a failure rolls back, which their [`StatementScope`] determines. For example, if the
+//! second statement of `INSERT …; UPDATE …` fails, an ordinary write also rolls back the INSERT, and an interactive
+//! transaction keeps it.
+
+use std::cell::OnceCell;
+
+use command::request::Statement as Text;
+
+use crate::error::Error;
+use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::write::alter_column::AlterColumn;
+use crate::write::authorizer::{RESERVED_NAME_MESSAGE, Setting};
+use crate::write::engine::StatementFlags;
+use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput};
+use crate::write::values::{Bindings, ReportedCount};
+
+/// The result of a statement. Node failures are reported separately (invariant D4).
+pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
+
+/// What is known about a statement before it runs.
+#[derive(Clone, Copy)]
+pub(super) struct StatementInfo {
+    pub(super) flags: StatementFlags,
+    pub(super) is_explain: bool,
+    /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
+    pub(super) is_read: bool,
+    /// Whether another statement follows in the same SQL string.
+    pub(super) has_more: bool,
+}
+
+/// Manages the savepoints around the statements of a SQL string.
+pub(super) trait StatementScope {
+    /// Returns whether `tail`, the SQL after a statement, must be executed too.
+    fn has_statement(tail: &str) -> bool;
+
+    /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
+    /// is not called.
+    fn begin_statement(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo)
+    -> Result<Option<SqlError>, Error>;
+
+    /// Called after a statement has run for `steps` VM steps. Returns the statement's final result.
+    fn end_statement(
+        &mut self,
+        _executor: &EntryExecutor<'_>,
+        _info: StatementInfo,
+        _steps: u32,
+        outcome: StatementOutcome,
+    ) -> Result<StatementOutcome, Error> {
+        Ok(outcome)
+    }
+}
+
+/// A statement that is ready to run.
+enum Program<'c, 'q> {
+    /// The SQL contains only comments and semicolons.
+    Empty,
+    Sqlite(CachedStatement<'c>),
+    AlterColumn(AlterColumn<'q>),
+}
+
+impl<'a> EntryExecutor<'a> {
+    /// Executes the statements of `text` in order until one fails. Returns the result of the last statement executed.
+    pub(super) fn run_statements<S: StatementScope>(
+        &mut self,
+        text: &'a Text,
+        scope: &mut S,
+    ) -> Result<StatementOutcome, Error> {
+        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
+            Ok(bindings) => bindings,
+            Err(error) => return Ok(Err(error.into())),
+        };
+        let nul_terminated = OnceCell::new();
+        // SQLite stops parsing at the first NUL.
+        let mut rest = text.sql.split('\0').next().unwrap_or_default();
+        loop {
+            let (mut program, flags, tail) = match self.prepare_program(rest) {
+                Ok(prepared) => prepared,
+                Err(error) => return self.classify_failure(error.into()),
+            };
+            let (is_explain, is_readonly) = match &program {
+                Program::Empty => (false, true),
+                Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
+                Program::AlterColumn(_) => (false, false),
+            };
+            let info = StatementInfo {
+                flags,
+                is_explain,
+                is_read: is_explain || is_readonly,
+                has_more: S::has_statement(tail),
+            };
+            if let Some(error) = scope.begin_statement(self, info)? {
+                return Ok(Err(error.into()));
+            }
+            let sql = &rest[..rest.len() - tail.len()];
+            let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
+            let steps = match program {
+                Program::Sqlite(statement) => statement.steps(),
+                Program::Empty | Program::AlterColumn(_) => 0,
+            };
+            match scope.end_statement(self, info, steps, outcome)? {
+                Err(failure) => return self.classify_failure(failure),
+                Ok(output) if !info.has_more => return Ok(Ok(output)),
+                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
+                // all of the remaining SQL each time it prepares a statement.
+                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
+                Ok(_) => rest = tail,
+            }
+        }
+    }
+
+    /// Prepares the first statement in `sql`. Returns the statement, its flags and the remaining SQL.
+    fn prepare_program<'q>(&self, sql: &'q str) -> Result<(Program<'a, 'q>, StatementFlags, &'q str), SqlError> {
+        if let Some((change, tail)) = AlterColumn::parse(sql) {
+            return Ok((Program::AlterColumn(change), AlterColumn::FLAGS, tail));
+        }
+        let (statement, flags, tail) = self.engine.prepare(sql)?;
+        Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
+    }
+
+    /// Runs one statement whose text is `sql`, captures its changes, and brings the connection up to date with them.
+    fn run_program(
+        &mut self,
+        program: &mut Program<'_, '_>,
+        info: StatementInfo,
+        sql: &str,
+        bindings: &mut Bindings<'a>,
+    ) -> Result<StatementOutcome, Error> {
+        let (engine, flags) = (self.engine, info.flags);
+        self.flags = self.flags.union(flags);
+        self.reply_truncated = false;
+        // Write out the changes that virtual tables have buffered for earlier statements. The changes must be captured
+        // under the old schema, and must not be attributed to a savepoint that can be rolled back without them.
+        if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::BEGIN))
+            && let Err(error) = engine.flush_virtual_tables(self.flags)?
+        {
+            return Ok(Err(error.into()));
+        }
+        let schema_change = engine.begin_schema_change(info, sql)?;
+        // A schema change may have to rewrite rows that exceed the normal length limit.
+        let length_guard = flags
+            .has(StatementFlags::UNSPLITTABLE_DDL)
+            .then(|| engine.allow_long_values());
+        let length_guard = length_guard.transpose()?;
+        let mut outcome = match program {
+            Program::Empty => Ok(StatementOutput::empty()),
+            Program::AlterColumn(change) => (change.run(&engine)?)
+                .map(|()| StatementOutput::empty())
+                .map_err(StatementFailure::from),
+            Program::Sqlite(statement) if flags.has(StatementFlags::DROP_TABLE) => {
+                self.drop_table(statement, flags, bindings)
+            }
+            Program::Sqlite(statement) => self.run_statement(statement, flags, bindings),
+        };
+        drop(length_guard);
+        if engine.is_rolled_back() {
+            return Ok(outcome);
+        }
+        match schema_change {
+            Some(change) if outcome.is_ok() => {
+                let tables = engine.read_table_definitions(flags)?;
+                // The authorizer is not given the new name in a RENAME. The scope's rollback reloads the schema.
+                if flags.has(StatementFlags::ALTER_TABLE)
+                    && (change.new_tables(&tables)).any(|(name, _)| engine.context.is_reserved_name(name))
+                {
+                    return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
+                }
+                engine.capture_schema_change(&change, &tables)?;
+            }
+            Some(change) => engine.discard_schema_change(&change),
+            None => {}
+        }
+        engine.capture_column_names()?;
+        if outcome.is_ok()
+            && !info.is_explain
+            && let Some(error) = self.emulate_statement(flags)?
+        {
+            outcome = Err(error.into());
+        }
+        self.flag_deferred_violations();
+        // SQLite does not change the schema version for new statistics, so other connections would keep the old ones.
+        if flags.has(StatementFlags::STATISTICS) && !info.is_read {
+            engine.increment_schema_version()?;
+        }
+        engine.reload_schema(flags)?;
+        if flags.has(StatementFlags::SCHEMA) {
+            self.schema_bytes_left = self.schema_bytes_left.saturating_sub(engine.schema_bytes()?);
+        }
+        Ok(outcome)
+    }
+
+    /// Carries out the effects of a successful statement that are not left to SQLite. The authorizer turns BEGIN,
+    /// COMMIT, ROLLBACK and PRAGMAs that change a setting into no-ops, because their effect must not outlast the log
+    /// entry. Returns the error that SQLite would return, if any.
+    fn emulate_statement(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
+        if flags.has(StatementFlags::CHANGES_SETTING) {
+            let mut wanted = self.engine.context.requested_settings();
+            // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
+            if self.is_in_transaction {
+                let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
+                wanted = wanted.with(Setting::ForeignKeys, is_enforced);
+            }
+            self.engine.apply_settings(wanted)?;
+        }
+        if flags.has(StatementFlags::ROLLBACK_TO) {
+            self.engine.reload_schema_after_rollback(self.flags)?;
+        }
+        match flags.is_transaction_control() {
+            true => self.emulate_transaction_control(flags),
+            false => Ok(None),
+        }
+    }
+}
