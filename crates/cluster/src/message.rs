@@ -262,7 +262,7 @@ pub enum PayloadKind {
     Reply = 0,
     /// Chunks of rows, or of a backup.
     Body = 1,
-    /// A [`service::session::TransactionReply`], as one chunk.
+    /// A [`service::transaction::TransactionReply`], as one chunk.
     Transaction = 2,
 }
 

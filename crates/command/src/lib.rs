@@ -13,7 +13,6 @@ pub mod changes;
 pub mod entry;
 pub mod request;
 pub mod rows;
-pub mod sql;
 
 use std::fmt;
 

@@ -240,8 +240,7 @@ impl MessageSource for Subscription {
 
 /// Checks whether `text` contains more than one statement.
 fn has_multiple_statements(text: &str) -> bool {
-    let mut after_first = command::sql::tokenize(text).skip_while(|word| *word != ";");
-    after_first.any(|word| word != ";")
+    sql::split_statements(text).nth(1).is_some()
 }
 
 fn rejection_error(reason: &str) -> Error {

@@ -20,7 +20,7 @@ use std::time::Duration;
 use crate::output::OUTPUT_MODE_NAMES;
 use crate::shell::SHELL_FLAGS;
 use crate::shell::commands::COMMANDS;
-use crate::{Error, sql};
+use crate::{Error, syntax};
 
 #[cfg(test)]
 mod tests {
@@ -197,7 +197,7 @@ pub fn format_help(table: &[CliFlag]) -> String {
 }
 
 fn undefined_long_flag_error(table: &[CliFlag], name: &str) -> Error {
-    let nearest = sql::closest_match(name, table.iter().map(|flag| flag.long));
+    let nearest = syntax::closest_match(name, table.iter().map(|flag| flag.long));
     let hint = nearest
         .map(|nearest| format!(": did you mean --{nearest}?"))
         .unwrap_or_default();

@@ -12,7 +12,7 @@ mod proxy;
 mod results;
 mod run;
 mod shell;
-mod sql;
+mod syntax;
 
 use std::ffi::OsString;
 use std::io::Write as _;

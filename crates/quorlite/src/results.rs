@@ -18,7 +18,7 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess
 use serde_json::value::RawValue;
 
 use crate::client::ClientError;
-use crate::sql;
+use crate::syntax;
 
 #[cfg(test)]
 mod tests;
@@ -292,7 +292,7 @@ impl<'a> CellValue<'a> {
     pub fn to_sql(&self) -> Cow<'_, str> {
         match self {
             CellValue::Bool(value) => Cow::Borrowed(if *value { "1" } else { "0" }),
-            CellValue::Text(text) => Cow::Owned(sql::quote_literal(text)),
+            CellValue::Text(text) => Cow::Owned(syntax::quote_literal(text)),
             CellValue::Blob(bytes) => Cow::Owned(format!("X'{}'", to_hex(bytes))),
             CellValue::Null | CellValue::Number(_) => self.to_text("NULL"),
         }

@@ -23,10 +23,10 @@ pub mod operation;
 pub mod queue;
 pub mod read;
 pub mod route;
-pub mod session;
 pub mod sql;
 #[cfg(any(test, debug_assertions))]
 pub mod testing;
+pub mod transaction;
 pub mod transfer;
 
 use std::net::SocketAddr;
@@ -49,7 +49,7 @@ use crate::counters::{BackupStatus, ClusterSearchStatus, RequestMetrics, Service
 use crate::queue::{QueueFlusher, QueuedRequest, WriteQueue};
 use crate::read::Reads;
 use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
-use crate::session::Sessions;
+use crate::transaction::Sessions;
 use crate::transfer::LogArchiveReader;
 
 pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};

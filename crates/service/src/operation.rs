@@ -22,7 +22,7 @@ use tracing::info;
 use crate::error::{Error, FailureKind};
 use crate::read::ResponseBody;
 use crate::route::RouteError;
-use crate::session::{BeginTransaction, EndTransaction, SessionMode, TransactionReply, TransactionStatements};
+use crate::transaction::{BeginTransaction, EndTransaction, SessionMode, TransactionReply, TransactionStatements};
 use crate::transfer;
 
 /// An operation as it is forwarded to the leader.
@@ -306,7 +306,7 @@ impl Operation {
             }
             Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => {
                 unreachable!(
-                    "transaction operations are handled by the `session` module and never reach Operation::run"
+                    "transaction operations are handled by the `transaction` module and never reach Operation::run"
                 )
             }
             Self::Remove(remove) => {

@@ -21,10 +21,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
+use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
-use command::sql::{begins_with, contains_word};
 use store::error::WriteOutcome;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;

@@ -39,8 +39,8 @@ use tracing::debug;
 use crate::error::{Error, FailureKind};
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
 use crate::read::{self, ResultEncoder};
-use crate::session::aborted_error;
 use crate::sql::into_reply;
+use crate::transaction::aborted_error;
 use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, authorize};
 
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.

@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 use auth::Permission;
 use command::request::{RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout};
 use command::rows::RowEncoder;
-use command::sql;
 use sqlite::QueryOptions;
 use store::node::ReadRequest;
 
@@ -298,19 +297,8 @@ fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {
-    let mut words = sql::tokenize(sql);
-    if !words.accept("pragma") {
-        return false;
-    }
-    let Some(mut name) = words.next() else {
-        return false;
-    };
-    let mut next_token = words.next();
-    if next_token == Some(".") {
-        name = words.next().unwrap_or_default();
-        next_token = words.next();
-    }
-    let name = sql::unquoted(name).to_ascii_lowercase();
-    let is_set = matches!(next_token, Some("=" | "("));
-    name.starts_with(FORBIDDEN_PRAGMA_PREFIX) || is_set && READ_ONLY_PRAGMAS.contains(&name.as_str())
+    sql::Pragma::parse(sql).is_some_and(|pragma| {
+        pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
+            || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
+    })
 }

@@ -18,7 +18,6 @@ use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use command::sql;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, Row};
 

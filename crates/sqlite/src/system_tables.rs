@@ -18,7 +18,6 @@
 use bytes::Bytes;
 use command::Position;
 use command::rows::CellRef;
-use command::sql::APPLICATION_TABLE_PREFIX;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension};
@@ -31,6 +30,10 @@ use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
 mod tests;
+
+/// Name prefix of the tables in which `quorlite run` stores an application's files. Clients other than `quorlite run`
+/// cannot access these tables.
+const APPLICATION_TABLE_PREFIX: &str = "quorlite_run_";
 
 /// Version of the system table format that this release writes.
 const FORMAT_VERSION: i64 = 1;

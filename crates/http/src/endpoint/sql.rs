@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use command::request::{RequestKind, Statement, WriteReply};
 use command::rows::{CellRef, ResultEnd, RowSink};
-use command::sql;
 use hyper::{Method, StatusCode};
 use service::counters::{add, increment};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
@@ -20,6 +19,7 @@ use service::{
     Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, OperationResponse, Permission, ReadConsistency, ReadLevel,
     SqlRequest, SyntaxCheck,
 };
+use sql::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::{GET_POST, POST, transaction};
@@ -52,19 +52,6 @@ pub const INVALID_UTF8_MESSAGE: &str = "string field contains invalid UTF-8";
 /// `fetch`. The message starts with the error that SQLite would report.
 const JSON_AS_TEXT_MESSAGE: &str = "near \"[\": syntax error; the body looks like JSON, but Content-Type: text/plain means plain SQL; send \
      Content-Type: application/json";
-
-/// Connection pragmas whose values last only until the end of the request. Each pragma is off unless the request or a
-/// cluster setting enables it.
-const REQUEST_SCOPED_PRAGMAS: [&str; 5] = [
-    FOREIGN_KEYS_PRAGMA,
-    "recursive_triggers",
-    "ignore_check_constraints",
-    "legacy_alter_table",
-    "case_sensitive_like",
-];
-
-/// The only pragma in [`REQUEST_SCOPED_PRAGMAS`] that also has a cluster setting.
-const FOREIGN_KEYS_PRAGMA: &str = "foreign_keys";
 
 /// The unparsed statements of a request.
 enum RawStatements {
@@ -300,37 +287,32 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     response::sql_error(request, error)
 }
 
-/// If the request does nothing but set pragmas from [`REQUEST_SCOPED_PRAGMAS`], returns an optional warning for each
-/// statement that the setting is lost when the request ends. ORMs send such requests when they connect. A statement
-/// that sets a pragma to its default value gets no warning.
+/// If the request does nothing but change [`Setting`]s, returns an optional warning for each statement that the setting
+/// is lost when the request ends. ORMs send such requests when they connect. A statement that sets a pragma to its
+/// default value gets no warning.
 fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
-    // Most requests contain a statement that is not a PRAGMA, and need no further parsing.
-    if !statements
-        .iter()
-        .all(|statement| sql::begins_with(&statement.sql, &["pragma"]))
-    {
-        return Vec::new();
-    }
-    let settings: Option<Vec<_>> = statements
-        .iter()
-        .map(|statement| parse_pragma(&statement.sql))
-        .collect();
+    let setting = |statement: &Statement| match sql::classify(&statement.sql) {
+        StatementKind::Set(setting, is_on) => Some((setting, is_on)),
+        _ => None,
+    };
+    let settings: Option<Vec<_>> = statements.iter().map(setting).collect();
     let has_foreign_keys = || {
         request
             .service()
             .status()
             .is_ok_and(|status| status.enforces_foreign_keys)
     };
-    let warning = |(name, is_on): (&str, bool)| match name {
-        FOREIGN_KEYS_PRAGMA if is_on == has_foreign_keys() => None,
-        FOREIGN_KEYS_PRAGMA => {
+    let warning = |(setting, is_on): (Setting, bool)| match setting {
+        Setting::ForeignKeys if is_on == has_foreign_keys() => None,
+        Setting::ForeignKeys => {
             let value = if is_on { "on" } else { "off" };
             Some(format!(
                 "this setting lasts only for the current request; to turn foreign keys {value} permanently, run: \
                  quorlite settings set foreign_keys={value}"
             ))
         }
-        name => is_on.then(|| {
+        setting => is_on.then(|| {
+            let name = setting.name();
             format!(
                 "this setting lasts only for the current request; send PRAGMA {name} together with the statements \
                  that need it"
@@ -338,31 +320,6 @@ fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option
         }),
     };
     settings.unwrap_or_default().into_iter().map(warning).collect()
-}
-
-/// Parses `text` as a statement that sets one of the [`REQUEST_SCOPED_PRAGMAS`]. Returns the pragma's name and whether
-/// the statement turns it on, or `None` for any other SQL.
-fn parse_pragma(text: &str) -> Option<(&'static str, bool)> {
-    let mut words = sql::tokenize(text);
-    words.next().filter(|word| word.eq_ignore_ascii_case("pragma"))?;
-    let mut name = words.next()?;
-    if words.accept(".") {
-        name = words.next()?;
-    }
-    let name = REQUEST_SCOPED_PRAGMAS
-        .iter()
-        .find(|known| known.eq_ignore_ascii_case(sql::unquoted(name)))?;
-    let is_call = words.accept("(");
-    if !is_call && !words.accept("=") {
-        return None;
-    }
-    let value = sql::unquoted(words.next()?).to_ascii_lowercase();
-    if is_call {
-        words.accept(")");
-    }
-    while words.accept(";") {}
-    let is_on = matches!(value.as_str(), "on" | "yes" | "true") || value.parse::<i64>().is_ok_and(|number| number != 0);
-    words.next().is_none().then_some((name, is_on))
 }
 
 /// Parses the statements of a write request, and determines whether they run in a single transaction.

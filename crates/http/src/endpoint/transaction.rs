@@ -10,11 +10,10 @@
 
 use bytes::Bytes;
 use command::request::{OutcomeKind, RequestKind, StatementResult, WriteCounters, WriteReply};
-use command::sql::tokenize;
 use hyper::StatusCode;
 use hyper::header::HeaderName;
 use serde::Deserialize;
-use service::session::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
+use service::transaction::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
 use service::{Error, FailureKind, Permission, Served, SqlRequest};
 
 use crate::endpoint::{POST, sql};
@@ -191,7 +190,7 @@ enum TransactionEnd {
 
 /// Parses `text` as a single COMMIT or ROLLBACK statement. Returns `None` for anything else.
 fn parse_transaction_end(text: &str) -> Option<TransactionEnd> {
-    let mut words = tokenize(text);
+    let mut words = ::sql::tokenize(text);
     let ending = match words.next()?.to_ascii_uppercase().as_str() {
         "COMMIT" | "END" => TransactionEnd::Commit,
         "ROLLBACK" => TransactionEnd::Rollback,

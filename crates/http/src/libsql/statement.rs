@@ -4,9 +4,7 @@
 //! Classification uses only the statement's tokens. A read that is misclassified as a write goes through the Raft log
 //! instead of a read connection. That is slower but still correct, because SQLite decides what the statement does.
 
-use std::collections::HashSet;
-
-use command::sql::{self, unquoted};
+use sql::unquoted;
 
 #[cfg(test)]
 mod tests;
@@ -215,77 +213,4 @@ fn is_introspection_pragma(name: &str) -> bool {
 fn parse_pragma_bool(value: &str) -> bool {
     let value = unquoted(value).to_ascii_lowercase();
     matches!(value.as_str(), "on" | "yes" | "true") || value.parse::<i64>().is_ok_and(|number| number != 0)
-}
-
-/// Returns the names of a statement's parameters, including their prefix characters. A plain `?` has an empty name.
-///
-/// Returns `None` if there are more parameters than SQLite allows.
-pub fn parameter_names(text: &str) -> Option<Vec<String>> {
-    const PARAMETERS_MAX: usize = 32_766;
-    let (mut parameters, mut seen) = (Vec::new(), HashSet::new());
-    let mut words = sql::tokenize(text);
-    while parameters.len() <= PARAMETERS_MAX {
-        let position = text.len() - words.rest().len();
-        let Some(word) = words.next() else {
-            return Some(parameters);
-        };
-        let name = match word {
-            "?" | ":" | "@" => {
-                let tail = &text[position + word.len()..];
-                let end = tail.find(|character: char| !character.is_alphanumeric() && character != '_');
-                format!("{word}{}", &tail[..end.unwrap_or(tail.len())])
-            }
-            _ if word.starts_with('$') => word.to_owned(),
-            _ => continue,
-        };
-        if name == "?" {
-            parameters.push(String::new());
-        } else if seen.insert(name.clone()) {
-            parameters.push(name);
-        }
-    }
-    None
-}
-
-/// Splits `text` into statements, without their trailing semicolons.
-///
-/// A semicolon inside a trigger body does not end the statement. A trigger ends at `; END ;`.
-pub fn split_statements(text: &str) -> impl Iterator<Item = &str> {
-    let mut words = sql::tokenize(text);
-    std::iter::from_fn(move || {
-        let mut start = text.len() - words.rest().len();
-        // The statement's first three tokens and last two tokens.
-        let mut first_tokens: Vec<&str> = Vec::new();
-        let mut last_tokens = ("", "");
-        loop {
-            let position = text.len() - words.rest().len();
-            let Some(word) = words.next() else {
-                return (!first_tokens.is_empty()).then(|| text[start..].trim_end());
-            };
-            let ends_trigger = last_tokens.0 == ";" && last_tokens.1.eq_ignore_ascii_case("END");
-            if word == ";" && (!is_create_trigger(&first_tokens) || ends_trigger) {
-                if !first_tokens.is_empty() {
-                    return Some(text[start..position].trim_end());
-                }
-                start = text.len() - words.rest().len();
-                continue;
-            }
-            if first_tokens.len() < 3 {
-                first_tokens.push(word);
-            }
-            last_tokens = (last_tokens.1, word);
-        }
-    })
-}
-
-/// Returns whether the first tokens of a statement are `CREATE [TEMP | TEMPORARY] TRIGGER`.
-fn is_create_trigger(first_tokens: &[&str]) -> bool {
-    let is_keyword_at = |position: usize, word: &str| {
-        first_tokens
-            .get(position)
-            .is_some_and(|found| found.eq_ignore_ascii_case(word))
-    };
-    is_keyword_at(0, "CREATE")
-        && (is_keyword_at(1, "TRIGGER")
-            || (is_keyword_at(1, "TEMP") || is_keyword_at(1, "TEMPORARY")) && is_keyword_at(2, "TRIGGER"))
 }

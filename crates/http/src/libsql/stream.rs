@@ -22,13 +22,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use command::request::{OutcomeKind, Parameter, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult};
 use command::rows::{CellRef, RowEncoder};
-use command::sql;
 use serde::{Deserialize, Serialize};
-use service::session::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
+use service::transaction::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
 use service::{
     Caller, Error, FailureKind, MemoryReservation, OperationResponse, ReadConsistency, Service, SqlRequest,
     StatementDescription,
 };
+use sql::{parameter_names, split_statements};
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
@@ -38,7 +38,7 @@ use crate::libsql::results::{
 };
 use crate::libsql::statement::{
     BeginMode, FOREIGN_KEYS, ReportedCounters, STREAM_SETTINGS, StatementClass, classify_sql, is_insert_with_returning,
-    parameter_names, split_statements, uses_connection_counters,
+    uses_connection_counters,
 };
 
 /// Maximum total size of a stream's stored SQL, which is sent in the baton with every request.
@@ -815,7 +815,11 @@ impl<'r> HranaStream<'r> {
         class: &StatementClass,
     ) -> Result<StatementDescription, HranaError> {
         let mut description = StatementDescription {
-            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite("too many SQL variables"))?,
+            parameters: parameter_names(text)
+                .ok_or_else(|| HranaError::from_sqlite("too many SQL variables"))?
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };

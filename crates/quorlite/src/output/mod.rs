@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::output::table::{BorderStyle, display_width, push_padded};
 use crate::results::{CellValue, ResultSummary};
-use crate::sql;
+use crate::syntax;
 
 #[cfg(test)]
 mod tests;
@@ -320,7 +320,7 @@ impl SqlLiteralRenderer {
     /// Creates a renderer that writes `INSERT INTO table VALUES(…);`.
     fn for_insert_mode(table: &str) -> SqlLiteralRenderer {
         SqlLiteralRenderer {
-            prefix: format!("INSERT INTO {} VALUES(", sql::quote_identifier(table)),
+            prefix: format!("INSERT INTO {} VALUES(", syntax::quote_identifier(table)),
             suffix: ");",
         }
     }

@@ -16,7 +16,7 @@ use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, Status
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::statement::{self, StatementBatch, query_rows};
 use crate::shell::{CONSISTENCY_LEVELS, InputSource, Session, doctor, import, transfer};
-use crate::sql;
+use crate::syntax;
 
 /// A dot command.
 pub struct DotCommand {
@@ -128,7 +128,7 @@ pub fn unknown_command_error(line: &str) -> ClientError {
     if let Some(hint) = other_shell_command_hint(line) {
         return ClientError::Usage(format!("unknown command {word}: {hint}"));
     }
-    let nearest = sql::closest_match(word, COMMANDS.iter().map(|command| command.name));
+    let nearest = syntax::closest_match(word, COMMANDS.iter().map(|command| command.name));
     let hint = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
     ClientError::Usage(format!("unknown command {word}: {hint}"))
 }
@@ -417,7 +417,7 @@ fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError>
     let pattern = if argument.is_empty() { "%" } else { argument };
     let query = format!(
         "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY name",
-        sql::quote_literal(pattern)
+        syntax::quote_literal(pattern)
     );
     statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
 }
@@ -430,7 +430,7 @@ fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError>
     if argument.is_empty() {
         return print_schema_definitions(session, "sql IS NOT NULL");
     }
-    let table = sql::quote_literal(argument);
+    let table = syntax::quote_literal(argument);
     print_schema_definitions(
         session,
         &format!("sql IS NOT NULL AND tbl_name = {table} COLLATE NOCASE"),
@@ -466,8 +466,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
     } else {
         argument.to_owned()
     };
-    let (statements, _) = sql::split_statements(&query);
-    let query = statements.last().copied().unwrap_or_default();
+    let query = sql::split_statements(&query).last().unwrap_or_default();
     let steps = query_rows(
         &session.client,
         &format!("EXPLAIN QUERY PLAN {}", require_argument(query, "a query")?),
@@ -523,7 +522,7 @@ fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError>
     }
     let query = session.last_sql.clone();
     require_argument(&query, "a query to watch: run the query first, and then enter .watch")?;
-    if !sql::looks_like_query(&query) {
+    if !syntax::looks_like_query(&query) {
         return Err(ClientError::Usage(
             ".watch can repeat only queries, and the last statement was not a query".to_owned(),
         ));

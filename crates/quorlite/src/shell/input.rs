@@ -18,6 +18,7 @@ use rustyline::hint::Hinter;
 use rustyline::history::{History as _, MemHistory, SearchDirection};
 use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
+use sql::{Token, TokenKind, lex};
 
 use crate::client::{ApiClient, ClientError, RequestTimeout};
 use crate::output::table::{CYAN, GRAY, colorize};
@@ -25,7 +26,7 @@ use crate::shell::commands::{self, COMMANDS, DotCommand};
 use crate::shell::script::LineReader;
 use crate::shell::statement::query_rows;
 use crate::shell::{Session, print_and_flush};
-use crate::sql::{self, FUNCTIONS, KEYWORDS, Token, TokenKind, is_keyword, tokens};
+use crate::syntax::{self, FUNCTIONS, KEYWORDS, is_keyword};
 
 #[cfg(test)]
 mod tests {
@@ -208,35 +209,38 @@ fn complete_command(line: &str, position: usize, schema: &SchemaCache) -> rustyl
 /// Completes keywords, functions, tables, and the columns of the tables in the statement. Returns the offset of the
 /// word being completed, and the candidates.
 fn complete_sql(line: &str, position: usize, names: &SchemaNames) -> (usize, Vec<String>) {
-    let before: Vec<Token> = tokens(&line[..position]).collect();
+    let before: Vec<Token<'_>> = lex(&line[..position]).collect();
     let (start, typed) = match before.last() {
-        Some(token) if token.kind == TokenKind::Word => (token.start, token.text(line)),
-        Some(token) if matches!(token.kind, TokenKind::Quoted { .. } | TokenKind::Comment { .. }) => {
+        Some(token) if token.kind == TokenKind::Word => (token.start, token.text),
+        Some(token) if matches!(token.kind, TokenKind::Quoted | TokenKind::Comment { .. }) => {
             return (position, Vec::new());
         }
         _ => (position, ""),
     };
     let earlier: Vec<&str> = before
         .iter()
-        .filter(|token| token.end <= start && token.kind != TokenKind::Space)
-        .map(|token| token.text(line))
+        .filter(|token| token.end() <= start && token.kind != TokenKind::Space)
+        .map(|token| token.text)
         .collect();
     let candidates: Vec<String> = match earlier.as_slice() {
         [.., table, "."] => names
             .columns(&resolve_alias(line, table, names))
-            .map(sql::quote_identifier)
+            .map(syntax::quote_identifier)
             .collect(),
         [.., word] if TABLE_KEYWORDS.iter().any(|before| before.eq_ignore_ascii_case(word)) => {
-            names.tables().map(sql::quote_identifier).collect()
+            names.tables().map(syntax::quote_identifier).collect()
         }
-        _ if typed.is_empty() => names.columns_for_statement(line).map(sql::quote_identifier).collect(),
+        _ if typed.is_empty() => names
+            .columns_for_statement(line)
+            .map(syntax::quote_identifier)
+            .collect(),
         _ => {
             let words = KEYWORDS.iter().map(|word| match_typed_case(word, typed));
             let functions = FUNCTIONS.iter().map(|function| format!("{function}("));
             let known = names
                 .columns_for_statement(line)
                 .chain(names.tables())
-                .map(sql::quote_identifier);
+                .map(syntax::quote_identifier);
             known.chain(words).chain(functions).collect()
         }
     };
@@ -265,9 +269,9 @@ fn match_typed_case(word: &str, typed: &str) -> String {
 /// there is no such table.
 fn resolve_alias(line: &str, alias: &str, names: &SchemaNames) -> String {
     let is_table = |word: &str| names.tables().any(|table| table.eq_ignore_ascii_case(word));
-    let words: Vec<&str> = tokens(line)
+    let words: Vec<&str> = lex(line)
         .filter(|token| token.kind != TokenKind::Space)
-        .map(|token| token.text(line))
+        .map(|token| token.text)
         .filter(|word| !word.eq_ignore_ascii_case("AS"))
         .collect();
     let pairs = words
@@ -293,11 +297,11 @@ fn highlight_line(line: &str) -> String {
             line.to_owned()
         };
     }
-    let colored = tokens(line).map(|token| {
-        let text = token.text(line);
+    let colored = lex(line).map(|token| {
+        let text = token.text;
         match token.kind {
             TokenKind::Word if is_keyword(text) => colorize(text, CYAN),
-            TokenKind::Quoted { .. } if text.starts_with('\'') => colorize(text, GREEN),
+            TokenKind::Quoted if text.starts_with('\'') => colorize(text, GREEN),
             TokenKind::Number => colorize(text, YELLOW),
             TokenKind::Comment { .. } => colorize(text, GRAY),
             _ => text.to_owned(),
@@ -398,7 +402,7 @@ impl PendingInput {
             return Err(INCOMPLETE_STATEMENT_MESSAGE);
         }
         self.text.push_str(line);
-        if sql::split_statements(&self.text).1 {
+        if sql::is_complete(&self.text) {
             return Ok(Some(std::mem::take(&mut self.text)));
         }
         self.text.push('\n');
@@ -461,9 +465,9 @@ impl SchemaNames {
 
     /// Returns the columns of the tables that `statement` names, or of all tables if it names none.
     pub fn columns_for_statement(&self, statement: &str) -> impl Iterator<Item = &str> {
-        let words: Vec<&str> = tokens(statement)
-            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::Quoted { .. }))
-            .map(|token| token.text(statement).trim_matches(|c| "\"`[]".contains(c)))
+        let words: Vec<&str> = lex(statement)
+            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::Quoted))
+            .map(|token| token.text.trim_matches(|c| "\"`[]".contains(c)))
             .collect();
         let is_named = move |table: &str| words.iter().any(|word| word.eq_ignore_ascii_case(table));
         let has_any = self.tables().any(&is_named);

@@ -35,7 +35,7 @@ use crate::shell::input::SchemaCache;
 use crate::shell::script::{LineReader, Location};
 use crate::shell::statement::{RequestOutcome, StatementBatch};
 use crate::shell::transaction::ShellTransaction;
-use crate::{Error, sql};
+use crate::{Error, syntax};
 
 #[cfg(test)]
 mod tests;
@@ -456,10 +456,10 @@ impl Session {
     /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
     /// instead.
     pub fn send_batch(&mut self, batch: &StatementBatch<'_>) -> Result<RequestOutcome, ClientError> {
-        if batch.texts.iter().any(|text| sql::changes_schema(text)) {
+        if batch.texts.iter().any(|text| syntax::changes_schema(text)) {
             self.schema.invalidate();
         }
-        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| sql::looks_like_query(text));
+        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| syntax::looks_like_query(text));
         let path = match self.settings.forcewrites {
             true => "db/execute",
             false if is_read && self.is_read_only_user => "db/query",

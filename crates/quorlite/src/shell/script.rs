@@ -21,7 +21,7 @@ use rustix::io::retry_on_intr;
 
 use crate::client::ClientError;
 use crate::shell::{InputSource, Session, commands, print_and_flush};
-use crate::sql;
+use crate::syntax;
 
 #[cfg(test)]
 mod tests;
@@ -101,10 +101,10 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
             }
         }
         statement.push_str(&line);
-        // Check for the end of the statement only if this line may complete it. Calling `split_statements` after every
+        // Check for the end of the statement only if this line may complete it. Calling `is_complete` after every
         // line of a long INSERT would take quadratic time.
         let may_end = line.contains(';') || line.contains("*/");
-        if may_end && sql::split_statements(&statement).1 {
+        if may_end && sql::is_complete(&statement) {
             run_sql_and_report_error(session, &std::mem::take(&mut statement))?;
         } else {
             statement.push('\n');
@@ -184,16 +184,16 @@ impl LineReader {
     /// Looks ahead in the input, and returns whether the statement in `line` appears to continue on the following
     /// lines. Comments and blank lines are skipped.
     fn continues_on_next_line(&mut self, line: &str) -> Result<bool, ClientError> {
-        if sql::split_statements(line).1 {
+        if sql::is_complete(line) {
             return Ok(false);
         }
         let mut following: String = self.lookahead.iter().flat_map(|line| [line, "\n"]).collect();
-        while sql::is_blank(&following) && self.wait_until_readable()? {
+        while syntax::is_blank(&following) && self.wait_until_readable()? {
             let Some(next) = self.read_line()? else { break };
             following.extend([&next, "\n"]);
             self.lookahead.push_back(next);
         }
-        Ok(sql::statement_continues_in(line, &following))
+        Ok(syntax::statement_continues_in(line, &following))
     }
 
     /// Waits up to [`LOOKAHEAD_TIMEOUT`] for more input, and returns whether a read would succeed without blocking.

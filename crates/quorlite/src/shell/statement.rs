@@ -12,7 +12,7 @@ use crate::output::{OutputMode, Renderer, TerminalSize, create_file_renderer};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::script::Location;
 use crate::shell::{InputSource, Session};
-use crate::sql::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
+use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
 
 /// Maximum size of the SQL that `.import` sends in one request. The value leaves headroom below the server's limit of
 /// 128 MiB of JSON.
@@ -133,7 +133,7 @@ fn print_warnings(session: &Session, texts: &[&str], warnings: &[(usize, String)
     for (at, warning) in warnings {
         let is_resent = texts
             .get(*at)
-            .is_some_and(|text| sql::session_pragma_name(text).is_some());
+            .is_some_and(|text| syntax::session_pragma_name(text).is_some());
         match session.source {
             // The server warns that a PRAGMA lasts for only one request. In a script, the shell resends the PRAGMA with
             // every write, so the warning does not apply.
@@ -280,13 +280,13 @@ impl ResultSink for ResultPrinter<'_> {
         }
         let text = self.texts.get(self.result_count - 1).copied().unwrap_or_default();
         if (self.texts.len() > 1 || self.source == InputSource::Terminal)
-            && sql::parse_transaction_control(text).is_some()
+            && syntax::parse_transaction_control(text).is_some()
         {
             return Ok(());
         }
         let count = match summary.rows_affected {
             0 => 0,
-            _ if !sql::changes_rows(text) => 0,
+            _ if !syntax::changes_rows(text) => 0,
             count => count,
         };
         // rqlite's shell prints "0 row affected", and scripts match on that text. Therefore, print "0 rows affected"
@@ -333,9 +333,9 @@ const ERROR_CANDIDATES_MAX: usize = 20;
 /// Prints the error for `statement`. If possible, also underlines the error's position and suggests a correction.
 fn print_error_details(session: &Session, statement: &str, error: &str) -> Result<(), ClientError> {
     let mut text = format!("{} {error}", colorize("Error:", RED));
-    if let Some(subject) = sql::parse_error_subject(error) {
+    if let Some(subject) = syntax::parse_error_subject(error) {
         if let Some(span) = locate_error(session, statement, subject) {
-            let _ = write!(text, "\n{}", sql::underline_span(statement, span));
+            let _ = write!(text, "\n{}", syntax::underline_span(statement, span));
         }
         if let Some(suggestion) = suggest_name(session, statement, subject) {
             let _ = write!(text, "\n  Did you mean {suggestion}?");
@@ -350,7 +350,7 @@ fn print_error_details(session: &Session, statement: &str, error: &str) -> Resul
 /// sends the prefix of the statement up to each occurrence to the server for parsing. The first prefix that fails with
 /// an error other than "incomplete input" ends at the offending occurrence.
 fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<(usize, usize)> {
-    let spans = sql::find_error_spans(statement, subject);
+    let spans = syntax::find_error_spans(statement, subject);
     if spans.len() < 2 || !matches!(subject, ErrorSubject::Syntax(_)) {
         return spans.first().copied();
     }
@@ -381,10 +381,10 @@ fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -
 fn suggest_name(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<String> {
     let names = session.schema.load_names();
     let found = match subject {
-        ErrorSubject::Table(name) => sql::closest_match(name, names.tables()),
-        ErrorSubject::Column(name) => sql::closest_match(name, names.columns_for_statement(statement)),
-        ErrorSubject::Function(name) => sql::closest_match(name, FUNCTIONS.iter().copied()),
-        ErrorSubject::Syntax(word) if !is_keyword(word) => sql::closest_match(word, KEYWORDS.iter().copied()),
+        ErrorSubject::Table(name) => syntax::closest_match(name, names.tables()),
+        ErrorSubject::Column(name) => syntax::closest_match(name, names.columns_for_statement(statement)),
+        ErrorSubject::Function(name) => syntax::closest_match(name, FUNCTIONS.iter().copied()),
+        ErrorSubject::Syntax(word) if !is_keyword(word) => syntax::closest_match(word, KEYWORDS.iter().copied()),
         ErrorSubject::Syntax(_) | ErrorSubject::EndOfInput => None,
     };
     found.map(str::to_owned)

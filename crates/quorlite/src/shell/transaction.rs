@@ -22,7 +22,7 @@ use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Up
 use crate::shell::script::{self, Location};
 use crate::shell::statement::StatementBatch;
 use crate::shell::{InputSource, Session, transfer};
-use crate::sql::{self, TransactionControl};
+use crate::syntax::{self, TransactionControl};
 
 #[cfg(test)]
 mod tests;
@@ -165,7 +165,7 @@ impl ShellTransaction {
     }
 
     fn record_pragma(&mut self, statement: &str) {
-        if let Some(name) = sql::session_pragma_name(statement) {
+        if let Some(name) = syntax::session_pragma_name(statement) {
             self.pragmas.insert(name, statement.to_owned());
         }
     }
@@ -203,7 +203,7 @@ impl BufferedTransaction {
                 self.bytes = self.statements.iter().map(String::len).sum();
             }
             _ if self.error.is_some() => {}
-            _ if self.is_read_only && !sql::is_read_only(statement) => {
+            _ if self.is_read_only && !syntax::is_read_only(statement) => {
                 return Err(ClientError::Usage("attempt to write a readonly database".to_owned()));
             }
             _ => {
@@ -234,7 +234,8 @@ impl BufferedTransaction {
 /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
 /// instead.
 pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
-    let (statements, is_complete) = sql::split_statements(text);
+    let statements: Vec<&str> = sql::split_statements(text).collect();
+    let is_complete = sql::is_complete(text);
     if matches!(session.transaction.state, State::None) && can_send_in_one_request(&statements) {
         return run_immediately(session, text, &statements);
     }
@@ -276,7 +277,7 @@ fn run_typed_statements(session: &mut Session, statements: &[&str]) -> Result<()
 /// Runs a statement that the user typed. If a transaction is open on the server, the statement runs inside that
 /// transaction.
 fn run_typed_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
-    let control = sql::parse_transaction_control(statement);
+    let control = syntax::parse_transaction_control(statement);
     if matches!(session.transaction.state, State::Failed) {
         return match control {
             // Reject every statement from a file run by `.read`, because the file must not end a failed transaction
@@ -292,13 +293,13 @@ fn run_typed_statement(session: &mut Session, statement: &str) -> Result<(), Cli
                     "nothing was committed because the transaction had already failed".to_owned(),
                 ))
             }
-            Some(TransactionControl::Begin) => begin_server_transaction(session, sql::transaction_mode(statement)),
+            Some(TransactionControl::Begin) => begin_server_transaction(session, syntax::transaction_mode(statement)),
             _ => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
         };
     }
     let State::Open(open) = &session.transaction.state else {
         return match control {
-            Some(TransactionControl::Begin) => begin_server_transaction(session, sql::transaction_mode(statement)),
+            Some(TransactionControl::Begin) => begin_server_transaction(session, syntax::transaction_mode(statement)),
             Some(TransactionControl::InvalidBegin) => {
                 session.transaction.state = State::Failed;
                 Err(invalid_begin_error(statement))
@@ -356,7 +357,7 @@ fn begin_server_transaction(session: &mut Session, mode: &str) -> Result<(), Cli
     // SQLite ignores `PRAGMA foreign_keys` inside a transaction, so pass it as an option of the BEGIN request.
     let foreign_keys = pragmas
         .remove("foreign_keys")
-        .map(|pragma| sql::pragma_enables_setting(&pragma));
+        .map(|pragma| syntax::pragma_enables_setting(&pragma));
     let body = serde_json::json!({ "mode": mode, "foreign_keys": foreign_keys }).to_string();
     let response = session
         .client
@@ -535,11 +536,11 @@ pub fn discard_unfinished_transaction(session: &mut Session) {
 fn can_send_in_one_request(statements: &[&str]) -> bool {
     let mut is_open = false;
     for statement in statements {
-        match sql::parse_transaction_control(statement) {
-            Some(TransactionControl::Begin) if !matches!(sql::transaction_mode(statement), "deferred" | "write") => {
+        match syntax::parse_transaction_control(statement) {
+            Some(TransactionControl::Begin) if !matches!(syntax::transaction_mode(statement), "deferred" | "write") => {
                 return false;
             }
-            Some(_) if sql::uses_postgres_only_syntax(statement) => return false,
+            Some(_) if syntax::uses_postgres_only_syntax(statement) => return false,
             Some(TransactionControl::Begin) => is_open = true,
             Some(TransactionControl::Commit | TransactionControl::Rollback) => is_open = false,
             Some(_) => return false,
@@ -556,11 +557,11 @@ fn run_immediately(session: &mut Session, text: &str, statements: &[&str]) -> Re
     }
     let is_transaction = statements
         .iter()
-        .any(|statement| sql::parse_transaction_control(statement).is_some());
+        .any(|statement| syntax::parse_transaction_control(statement).is_some());
     // The server applies a PRAGMA to only one request, so resend the script's earlier PRAGMAs with each write. For
     // example, without the earlier `PRAGMA foreign_keys=OFF`, a DROP TABLE would cascade to child rows.
     let is_script = session.source == InputSource::Script || session.location.is_some();
-    let needs_pragmas = is_script && statements.iter().any(|statement| sql::depends_on_pragmas(statement));
+    let needs_pragmas = is_script && statements.iter().any(|statement| syntax::depends_on_pragmas(statement));
     let pragmas: Vec<String> = match is_transaction || needs_pragmas {
         true => session.transaction.pragmas.values().cloned().collect(),
         false => Vec::new(),
@@ -598,14 +599,14 @@ fn run_immediately(session: &mut Session, text: &str, statements: &[&str]) -> Re
 /// Runs or buffers one statement of a script. `has_semicolons` is true if the text that contained the statement ended
 /// with a semicolon.
 fn run_script_statement(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<(), ClientError> {
-    let control = sql::parse_transaction_control(statement);
+    let control = syntax::parse_transaction_control(statement);
     match std::mem::take(&mut session.transaction.state) {
         State::None => match control {
             Some(TransactionControl::Begin | TransactionControl::InvalidBegin | TransactionControl::Savepoint(_)) => {
                 let mut open = BufferedTransaction {
                     started_by_savepoint: matches!(control, Some(TransactionControl::Savepoint(_))),
                     is_read_only: control == Some(TransactionControl::Begin)
-                        && sql::transaction_mode(statement) == "read",
+                        && syntax::transaction_mode(statement) == "read",
                     uses_semicolons: has_semicolons,
                     ..BufferedTransaction::default()
                 };
@@ -652,12 +653,12 @@ fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     }
     let is_large = open.bytes > LOAD_THRESHOLD_BYTES || open.statements.len() > LOAD_THRESHOLD_STATEMENTS;
     // `/db/load` returns no rows, so it cannot be used for a transaction that contains a query.
-    let is_bulk_load = is_large && !open.statements.iter().any(|statement| sql::is_read_only(statement));
+    let is_bulk_load = is_large && !open.statements.iter().any(|statement| syntax::is_read_only(statement));
     if is_bulk_load
         || open
             .statements
             .iter()
-            .any(|statement| sql::is_writable_schema_pragma(statement))
+            .any(|statement| syntax::is_writable_schema_pragma(statement))
     {
         return send_buffered_transaction_as_load(session, open);
     }

@@ -15,7 +15,7 @@ use crate::shell::commands::{parse_path, require_argument, split_first_word, wri
 use crate::shell::script::{self, LineReader};
 use crate::shell::statement::make_json_body;
 use crate::shell::{InputSource, Session, transaction};
-use crate::sql;
+use crate::syntax;
 
 /// The magic string at the start of every SQLite database file.
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
@@ -199,7 +199,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let what = require_argument(what.trim().trim_end_matches(';'), "a table or a query to export")?;
     let is_table = !what.contains(char::is_whitespace);
     let query = if is_table {
-        format!("SELECT * FROM {}", sql::quote_identifier(what))
+        format!("SELECT * FROM {}", syntax::quote_identifier(what))
     } else {
         what.to_owned()
     };

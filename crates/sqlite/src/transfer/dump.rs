@@ -26,7 +26,7 @@ use std::io::{self, Read};
 use std::ops::ControlFlow;
 
 use command::rows::CellRef;
-use command::sql::{self, Tokens};
+use sql::{Pragma, SplitState, Tokens};
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
@@ -403,9 +403,6 @@ pub(crate) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// The byte order mark, in UTF-8.
-const BOM: &[u8] = "\u{feff}".as_bytes();
-
 /// Minimum number of bytes per read from the source. Reads are larger while a long statement is being parsed.
 const READ_BYTES_MIN: usize = 64 * 1024;
 
@@ -436,8 +433,6 @@ const STORAGE_PRAGMAS: [&str; 6] = [
 /// Statement boundaries are the same as in SQLite's shell. [`DumpDirective`] recognizes the statements that only a dump
 /// may contain: storage PRAGMAs, and the schema rows that the shell writes for virtual tables. All other statements are
 /// left to SQLite.
-///
-/// Source: `sqlite3_complete()`, whose state machine [`ScriptState`] reproduces.
 pub(crate) struct DumpParser<'r> {
     source: &'r mut dyn Read,
     statement_bytes_max: usize,
@@ -446,7 +441,7 @@ pub(crate) struct DumpParser<'r> {
     start: usize,
     /// Buffer offset up to which the current statement has been tokenized.
     scanned: usize,
-    state: ScriptState,
+    state: SplitState,
     at_eof: bool,
     /// Number of newlines before `start`.
     newlines: usize,
@@ -479,7 +474,7 @@ impl<'r> DumpParser<'r> {
             buffer: Vec::new(),
             start: 0,
             scanned: 0,
-            state: ScriptState::Start,
+            state: SplitState::Start,
             at_eof: false,
             newlines: 0,
             line: 1,
@@ -516,7 +511,7 @@ impl<'r> DumpParser<'r> {
         };
         let begin = std::mem::replace(&mut self.start, end);
         self.scanned = end;
-        self.state = ScriptState::Start;
+        self.state = SplitState::Start;
         let bytes = &self.buffer[begin..end];
         self.line = 1 + self.newlines;
         self.newlines += count_newlines(bytes);
@@ -556,19 +551,22 @@ impl<'r> DumpParser<'r> {
     /// Returns the offset after the semicolon that ends the current statement, or `None` if it is not in the buffer
     /// yet.
     fn find_statement_end(&mut self) -> Option<usize> {
-        while self.scanned < self.buffer.len() {
-            let (token, length) = next_token(&self.buffer[self.scanned..], self.at_eof)?;
+        loop {
+            let rest = &self.buffer[self.scanned..];
+            // A token at the end of the buffer may continue in input that has not been read yet.
+            let (kind, length) = sql::scan_token(rest).filter(|(_, length)| *length < rest.len() || self.at_eof)?;
             self.scanned += length;
-            let was_empty = self.state == ScriptState::Start;
-            self.state = self.state.after(token);
-            match token {
-                // Skip an empty statement.
-                Token::Semicolon if was_empty => self.skip_empty_statement(),
-                Token::Semicolon if self.state == ScriptState::Start => return Some(self.scanned),
+            if kind.is_blank() {
+                continue;
+            }
+            let was_empty = self.state == SplitState::Start;
+            self.state = self.state.after(&rest[..length]);
+            match self.state {
+                SplitState::Start if was_empty => self.skip_empty_statement(),
+                SplitState::Start => return Some(self.scanned),
                 _ => {}
             }
         }
-        None
     }
 
     /// Skips an empty statement by moving `start` to the scan position, unless that would drop a comment.
@@ -581,112 +579,9 @@ impl<'r> DumpParser<'r> {
     }
 }
 
-/// The state machine that detects the end of a statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ScriptState {
-    Start,
-    Normal,
-    Explain,
-    Create,
-    /// Inside CREATE TRIGGER, whose body contains semicolons.
-    Trigger,
-    TriggerSemicolon,
-    TriggerEnd,
-}
-
-impl ScriptState {
-    /// Returns the state after `token`.
-    fn after(self, token: Token) -> Self {
-        match (self, token) {
-            (state, Token::Whitespace) => state,
-            (Self::Trigger | Self::TriggerSemicolon, Token::Semicolon) => Self::TriggerSemicolon,
-            (_, Token::Semicolon) => Self::Start,
-            (Self::Start, Token::Explain) => Self::Explain,
-            (Self::Start | Self::Explain, Token::Create) => Self::Create,
-            (Self::Explain, Token::Other) => Self::Explain,
-            (Self::Create, Token::Temp) => Self::Create,
-            (Self::Create, Token::Trigger) => Self::Trigger,
-            (Self::TriggerSemicolon, Token::End) => Self::TriggerEnd,
-            (Self::Trigger | Self::TriggerSemicolon | Self::TriggerEnd, _) => Self::Trigger,
-            (Self::Start | Self::Normal | Self::Explain | Self::Create, _) => Self::Normal,
-        }
-    }
-}
-
-/// The token classes that matter for finding the end of a statement.
-#[derive(Clone, Copy)]
-enum Token {
-    Semicolon,
-    Whitespace,
-    Other,
-    Explain,
-    Create,
-    Temp,
-    Trigger,
-    End,
-}
-
-/// Returns the token at the start of `text` and its length, or `None` if the token may continue in input that has not
-/// been read yet.
-fn next_token(text: &[u8], at_eof: bool) -> Option<(Token, usize)> {
-    let first = *text.first()?;
-    let end_or_eof = |end: Option<usize>| match end {
-        Some(end) => Some(end),
-        None => at_eof.then_some(text.len()),
-    };
-    match first {
-        b';' => Some((Token::Semicolon, 1)),
-        b' ' | b'\t' | b'\n' | b'\r' | 0x0c => Some((Token::Whitespace, 1)),
-        // A byte order mark.
-        0xef if text.starts_with(BOM) => Some((Token::Whitespace, BOM.len())),
-        b'/' | b'-' if text.len() == 1 && !at_eof => None,
-        b'/' if text.get(1) == Some(&b'*') => {
-            let end = find_bytes(&text[2..], b"*/").map(|at| at + 4);
-            end_or_eof(end).map(|length| (Token::Whitespace, length))
-        }
-        b'-' if text.get(1) == Some(&b'-') => {
-            let end = text.iter().position(|byte| *byte == b'\n');
-            end_or_eof(end).map(|length| (Token::Whitespace, length))
-        }
-        b'[' => {
-            let end = text.iter().position(|byte| *byte == b']').map(|at| at + 1);
-            end_or_eof(end).map(|length| (Token::Other, length))
-        }
-        b'\'' | b'"' | b'`' => {
-            // An escaped (doubled) quote is scanned as two adjacent strings, which end at the same offset.
-            let end = text[1..].iter().position(|byte| *byte == first).map(|at| at + 2);
-            end_or_eof(end).map(|length| (Token::Other, length))
-        }
-        _ if is_word_byte(first) => {
-            let end = text.iter().position(|byte| !is_word_byte(*byte));
-            end_or_eof(end).map(|length| (classify_word(&text[..length]), length))
-        }
-        _ => Some((Token::Other, 1)),
-    }
-}
-
-fn classify_word(word: &[u8]) -> Token {
-    match word.to_ascii_lowercase().as_slice() {
-        b"explain" => Token::Explain,
-        b"create" => Token::Create,
-        b"temp" | b"temporary" => Token::Temp,
-        b"trigger" => Token::Trigger,
-        b"end" => Token::End,
-        _ => Token::Other,
-    }
-}
-
-fn is_word_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$' || byte >= 0x80
-}
-
 /// Counts the line breaks in `text`.
 fn count_newlines(text: &[u8]) -> usize {
     text.iter().filter(|byte| **byte == b'\n').count()
-}
-
-fn find_bytes(text: &[u8], needle: &[u8]) -> Option<usize> {
-    text.windows(needle.len()).position(|window| window == needle)
 }
 
 /// A statement that needs special handling when a dump is loaded.
@@ -707,28 +602,18 @@ impl<'q> DumpDirective<'q> {
         match words.next()?.to_ascii_lowercase().as_str() {
             // VACUUM INTO writes to another file, so it cannot be ignored like a plain VACUUM.
             "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
-            "pragma" => Self::parse_pragma(words),
+            "pragma" => Self::parse_pragma(&Pragma::parse(sql)?),
             "insert" => Self::parse_schema_row(words),
             _ => None,
         }
     }
 
-    fn parse_pragma(mut words: Tokens<'q>) -> Option<Self> {
-        let mut name = words.next()?;
-        if words.accept(".") {
-            name = words.next()?;
+    fn parse_pragma(pragma: &Pragma<'_>) -> Option<Self> {
+        match pragma.name.as_str() {
+            name if STORAGE_PRAGMAS.contains(&name) => Some(Self::StorageOnly),
+            "writable_schema" => Some(Self::WritableSchema(sql::parse_bool(pragma.value?))),
+            _ => None,
         }
-        let name = sql::unquoted(name).to_ascii_lowercase();
-        if STORAGE_PRAGMAS.contains(&name.as_str()) {
-            return Some(Self::StorageOnly);
-        }
-        if name != "writable_schema" || !matches!(words.next()?, "=" | "(") {
-            return None;
-        }
-        let value = sql::unquoted(words.next()?).to_ascii_lowercase();
-        let is_on =
-            matches!(value.as_str(), "on" | "yes" | "true") || value.parse().is_ok_and(|number: i64| number != 0);
-        Some(Self::WritableSchema(is_on))
     }
 
     /// Recognizes a virtual table's schema row, but only in the exact form that SQLite's shell writes.

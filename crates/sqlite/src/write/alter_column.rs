@@ -28,8 +28,8 @@
 use std::ops::Range;
 
 use command::rows::CellRef;
-use command::sql::{self, unquoted};
 use rusqlite::config::DbConfig;
+use sql::unquoted;
 
 use crate::error::Error;
 use crate::ffi::statement::SqlError;

@@ -27,7 +27,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use command::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use command::fault;
 use command::rows::CellRef;
-use command::sql;
 use parking_lot::Mutex;
 use prost::Message;
 

@@ -18,7 +18,6 @@ use command::request::{
     OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
 use command::rows::CellRef;
-use command::sql;
 use rusqlite::config::DbConfig;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 

@@ -27,10 +27,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use command::entry::TransactionCommit;
+use command::fault;
 use command::request::{
     RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
-use command::{fault, sql};
 use prost::Message;
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};

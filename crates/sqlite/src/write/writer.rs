@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use command::rows::CellRef;
-use command::{Position, entry, fault, sql};
+use command::{Position, entry, fault};
 use parking_lot::Mutex;
 use rusqlite::{Connection, InterruptHandle};
 

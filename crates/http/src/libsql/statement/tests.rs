@@ -1,20 +1,6 @@
 //! Tests statement splitting and classification.
 
-use super::{BeginMode, ReportedCounters, StatementClass, classify_sql, parameter_names, split_statements};
-
-#[test]
-fn sql_is_split_at_statement_boundaries() {
-    let split = |text| split_statements(text).collect::<Vec<_>>();
-    assert_eq!(
-        split(" ;; SELECT ';' ; -- ;\n INSERT INTO t VALUES(1);"),
-        ["SELECT ';'", "INSERT INTO t VALUES(1)"]
-    );
-    assert_eq!(split("SELECT 1"), ["SELECT 1"]);
-    assert_eq!(split(" /* nothing */ ; "), [""; 0]);
-    let trigger = "create temp trigger a after insert on t begin update t set b=1; select 2; end";
-    let text = format!("{trigger}; SELECT 3;");
-    assert_eq!(split(&text), [trigger, "SELECT 3"]);
-}
+use super::{BeginMode, ReportedCounters, StatementClass, classify_sql};
 
 #[test]
 fn statements_are_classified_by_keyword() {
@@ -52,11 +38,4 @@ fn statements_are_classified_by_keyword() {
     ] {
         assert_eq!(classify_sql(text), class, "{text}");
     }
-}
-
-#[test]
-fn parameter_names_are_extracted() {
-    let text = "SELECT ?, :a, @b, $c, ':d', :a, ? AS x, ?5";
-    assert_eq!(parameter_names(&"?,".repeat(40_000)), None);
-    assert_eq!(parameter_names(text).unwrap(), ["", ":a", "@b", "$c", "", "?5"]);
 }

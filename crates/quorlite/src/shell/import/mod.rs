@@ -22,7 +22,7 @@ use crate::shell::Session;
 use crate::shell::commands::{require_argument, split_first_word};
 use crate::shell::import::source::{ImportFile, RowReader};
 use crate::shell::statement::{REQUEST_BYTES_MAX, make_json_body, query_rows};
-use crate::sql;
+use crate::syntax;
 
 #[cfg(test)]
 mod tests;
@@ -85,7 +85,7 @@ pub fn fetch_staging_tables(session: &Session) -> Result<Vec<String>, ClientErro
 
 /// Returns a message that explains how to drop `staging_table`, one of the tables returned by [`fetch_staging_tables`].
 pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
-    let name = sql::quote_identifier(staging_table);
+    let name = syntax::quote_identifier(staging_table);
     format!("An interrupted import left a staging table. If the import is no longer running: DROP TABLE {name};")
 }
 
@@ -93,7 +93,7 @@ pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
 fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<(String, String)>, ClientError> {
     let query = format!(
         "SELECT name, type FROM pragma_table_info({})",
-        sql::quote_literal(table)
+        syntax::quote_literal(table)
     );
     let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
     Ok(found
@@ -141,7 +141,7 @@ impl Import<'_> {
     fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
         let result = self.fill_staging_table(session, &name).and_then(|()| {
-            let (from, to) = (sql::quote_identifier(&name), sql::quote_identifier(table));
+            let (from, to) = (syntax::quote_identifier(&name), syntax::quote_identifier(table));
             if is_new {
                 return run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
             }
@@ -155,7 +155,7 @@ impl Import<'_> {
             session.client.catch_interrupts();
             let _ = run_atomically(
                 session,
-                &[&format!("DROP TABLE IF EXISTS {}", sql::quote_identifier(&name))],
+                &[&format!("DROP TABLE IF EXISTS {}", syntax::quote_identifier(&name))],
             );
         }
         result
@@ -338,7 +338,7 @@ impl InsertBuilder {
         InsertBuilder {
             insert: format!(
                 "INSERT INTO {}({}) VALUES(",
-                sql::quote_identifier(table.name),
+                syntax::quote_identifier(table.name),
                 table.plan.column_list()
             ),
             text: String::new(),
@@ -357,7 +357,7 @@ impl InsertBuilder {
             match cells.get(at).unwrap_or(&CellValue::Null) {
                 CellValue::Text(text) if plan.is_null(column, text) => self.text.push_str("NULL"),
                 CellValue::Text(text) if !column.is_text() => self.text.push_str(text),
-                CellValue::Number(text) if column.is_text() => self.text.push_str(&sql::quote_literal(text)),
+                CellValue::Number(text) if column.is_text() => self.text.push_str(&syntax::quote_literal(text)),
                 cell => self.text.push_str(&cell.to_sql()),
             }
         }
@@ -483,7 +483,7 @@ impl Column {
     fn type_hint(&self) -> Option<String> {
         let text = self.example_of_altered_number()?;
         let number = text.parse::<f64>().unwrap_or_default();
-        let name = sql::quote_identifier(&self.name);
+        let name = syntax::quote_identifier(&self.name);
         Some(format!(
             "{name} is TEXT because {text} would be read back as {number:?}. To store numbers, create the table \
              before importing and declare the column as {name} REAL"
@@ -501,7 +501,7 @@ impl Column {
 
     /// Formats the column definition, e.g. `dep_time INTEGER`.
     fn definition(&self) -> String {
-        format!("{} {}", sql::quote_identifier(&self.name), self.sql_type())
+        format!("{} {}", syntax::quote_identifier(&self.name), self.sql_type())
     }
 
     /// Returns whether `text` is a placeholder for a missing value, such as `NA`. Placeholders apply only to numeric
@@ -581,7 +581,11 @@ impl ImportPlan {
     /// Returns the statement that creates a table for these columns.
     fn create_table_sql(&self, table: &str) -> String {
         let columns: Vec<String> = self.columns.iter().map(Column::definition).collect();
-        format!("CREATE TABLE {}({})", sql::quote_identifier(table), columns.join(", "))
+        format!(
+            "CREATE TABLE {}({})",
+            syntax::quote_identifier(table),
+            columns.join(", ")
+        )
     }
 
     /// Returns the quoted, comma-separated column names.
@@ -589,7 +593,7 @@ impl ImportPlan {
         let names: Vec<String> = self
             .columns
             .iter()
-            .map(|column| sql::quote_identifier(&column.name))
+            .map(|column| syntax::quote_identifier(&column.name))
             .collect();
         names.join(",")
     }

@@ -4,7 +4,7 @@ use super::*;
 
 fn add_statements(open: &mut BufferedTransaction, statements: &[&str]) {
     for statement in statements {
-        open.add_statement(statement, sql::parse_transaction_control(statement))
+        open.add_statement(statement, syntax::parse_transaction_control(statement))
             .unwrap();
     }
 }
@@ -59,7 +59,7 @@ fn self_contained_transactions_are_sent_unchanged() {
         ("CREATE TRIGGER a AFTER DELETE ON t BEGIN DELETE FROM b; END", true),
     ] {
         assert_eq!(
-            can_send_in_one_request(&sql::split_statements(text).0),
+            can_send_in_one_request(&sql::split_statements(text).collect::<Vec<_>>()),
             expected,
             "{text}"
         );

@@ -609,7 +609,7 @@ impl Service {
                 let key = abort.key.clone().unwrap_or_default();
                 commit_outcome_to_reply(backend.node.abort_transaction(key, caller.timeout).await?)?
             }
-            _ => unreachable!("only transaction operations are dispatched to the `session` module"),
+            _ => unreachable!("only transaction operations are dispatched to the `transaction` module"),
         };
         Ok(OperationResponse::Transaction(reply))
     }

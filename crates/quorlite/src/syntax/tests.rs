@@ -1,46 +1,6 @@
-//! Tests for tokenizing, statement splitting and error locations.
+//! Tests for quoting and error locations.
 
 use super::*;
-
-#[test]
-fn statements_end_at_their_semicolons() {
-    for (text, statements, is_complete) in [
-        ("SELECT 1", vec!["SELECT 1"], false),
-        ("SELECT 1;", vec!["SELECT 1"], true),
-        (
-            "SELECT ';' ; ;\n SELECT 2; -- done",
-            vec!["SELECT ';'", "SELECT 2"],
-            true,
-        ),
-        ("SELECT 'a;", vec!["SELECT 'a;"], false),
-        ("SELECT 1; /* open", vec!["SELECT 1"], false),
-        ("SELECT \"a\"\";\" -- ;", vec!["SELECT \"a\"\";\" -- ;"], false),
-        (
-            "CREATE TEMP TRIGGER t AFTER DELETE ON a BEGIN DELETE FROM b; SELECT CASE WHEN 1 THEN 2 END; END; SELECT 1;",
-            vec![
-                "CREATE TEMP TRIGGER t AFTER DELETE ON a BEGIN DELETE FROM b; SELECT CASE WHEN 1 THEN 2 END; END",
-                "SELECT 1",
-            ],
-            true,
-        ),
-        ("", vec![], true),
-        ("  -- nothing", vec![], true),
-    ] {
-        assert_eq!(split_statements(text), (statements, is_complete), "{text}");
-    }
-}
-
-#[test]
-fn tokens_cover_each_byte_once() {
-    let text = "SELECT a.\"b\", 'ü''x' FROM [t u] /* c */ WHERE x>=1.5e3 AND é=?1 -- end\n";
-    let joined: String = tokens(text).map(|token| token.text(text)).collect();
-    assert_eq!(joined, text);
-    let words: Vec<&str> = tokens(text)
-        .filter(|token| token.kind == TokenKind::Word)
-        .map(|token| token.text(text))
-        .collect();
-    assert_eq!(words, ["SELECT", "a", "FROM", "WHERE", "x", "AND", "é"]);
-}
 
 #[test]
 fn identifiers_are_quoted_only_when_necessary() {

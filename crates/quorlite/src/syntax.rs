@@ -1,8 +1,7 @@
-//! A SQL tokenizer for the shell.
-//!
-//! The shell has no SQL parser. Tokens are enough to detect the end of a statement, split a script, highlight and
-//! complete input, and locate an error. For example, `SELECT ';' -- ;` is an incomplete statement, because both
-//! semicolons are inside other tokens.
+//! What the shell knows about SQL beyond the `sql` crate: quoting, keywords for highlighting and completion, and the
+//! position of an error in a statement.
+
+use sql::{SplitState, TokenKind, begins_with, is_one_of, lex, split_statements, tokenize, unquoted};
 
 #[cfg(test)]
 mod tests;
@@ -85,95 +84,33 @@ pub fn quote_literal(text: &str) -> String {
     quoted
 }
 
-/// Splits `text` into statements without their semicolons. Also returns whether the last statement is complete.
-///
-/// Semicolons in a trigger body do not end the statement. A trigger ends with `; END;`.
-pub fn split_statements(text: &str) -> (Vec<&str>, bool) {
-    let mut statements = Vec::new();
-    let mut words: Vec<&str> = Vec::new();
-    let mut start = 0;
-    let mut is_complete = true;
-    for token in tokens(text) {
-        match token.kind {
-            TokenKind::Space | TokenKind::Comment { is_unterminated: false } => continue,
-            TokenKind::Comment { is_unterminated: true } | TokenKind::Quoted { is_unterminated: true } => {
-                is_complete = false;
-                continue;
-            }
-            _ => {}
-        }
-        let word = token.text(text);
-        let is_terminator = word == ";" && (!is_trigger(&words) || is_trigger_complete(&words));
-        if !is_terminator {
-            words.push(word);
-            is_complete = false;
-            continue;
-        }
-        if !words.is_empty() {
-            statements.push(text[start..token.start].trim());
-        }
-        words.clear();
-        start = token.end;
-        is_complete = true;
-    }
-    if !words.is_empty() {
-        statements.push(text[start..].trim());
-    }
-    (statements, is_complete)
-}
-
 /// Returns whether the last statement of `text` has no terminator and clearly continues in `next`, the input that
 /// follows.
 ///
 /// The statement continues if a block comment is still open, if the statement is a trigger that has not reached its
 /// `END`, or if `next` looks like the middle of a statement (e.g. it starts with `WHERE`).
 pub fn statement_continues_in(text: &str, next: &str) -> bool {
-    if tokens(text)
-        .last()
-        .is_some_and(|token| token.kind == TokenKind::Comment { is_unterminated: true })
-    {
+    if lex(text).any(|token| token.kind == TokenKind::Comment { is_unterminated: true }) {
         return true;
     }
-    let (statements, is_complete) = split_statements(text);
-    let Some(last) = statements.last().filter(|_| !is_complete) else {
+    let last = split_statements(text).last().filter(|_| !sql::is_complete(text));
+    let (Some(last), Some(first)) = (last, lex(next).find(|token| !token.kind.is_blank())) else {
         return false;
     };
-    let Some(first) = tokens(next).find(is_significant) else {
-        return false;
-    };
-    let words: Vec<&str> = words(last).collect();
-    let count = |symbol: &str| words.iter().filter(|word| **word == symbol).count();
-    let word = first.text(next);
+    let state = tokenize(last).fold(SplitState::Start, |state, word| state.after(word.as_bytes()));
+    let count = |symbol: &str| tokenize(last).filter(|word| *word == symbol).count();
     match first.kind {
-        TokenKind::Symbol if [".", ";", "\\"].contains(&word) => false,
-        _ if is_trigger(&words) && !is_trigger_complete(&words) => true,
-        TokenKind::Word if is_one_of(word, STATEMENT_KEYWORDS) => false,
-        TokenKind::Word => is_keyword(word) || count("(") > count(")"),
+        TokenKind::Symbol if [".", ";", "\\"].contains(&first.text) => false,
+        _ if matches!(state, SplitState::Trigger | SplitState::TriggerSemicolon) => true,
+        TokenKind::Word if is_one_of(first.text, STATEMENT_KEYWORDS) => false,
+        TokenKind::Word => is_keyword(first.text) || count("(") > count(")"),
         _ => true,
     }
 }
 
 /// Returns whether `text` contains only whitespace and comments.
 pub fn is_blank(text: &str) -> bool {
-    words(text).next().is_none()
-}
-
-fn is_significant(token: &Token) -> bool {
-    !matches!(token.kind, TokenKind::Space | TokenKind::Comment { .. })
-}
-
-/// Returns the text of every token except whitespace and comments.
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    tokens(text).filter(is_significant).map(|token| token.text(text))
-}
-
-fn is_trigger(words: &[&str]) -> bool {
-    let is = |at: usize, word: &str| words.get(at).is_some_and(|found| found.eq_ignore_ascii_case(word));
-    is(0, "CREATE") && (is(1, "TRIGGER") || ((is(1, "TEMP") || is(1, "TEMPORARY")) && is(2, "TRIGGER")))
-}
-
-fn is_trigger_complete(words: &[&str]) -> bool {
-    matches!(words, [.., ";", end] if end.eq_ignore_ascii_case("END"))
+    lex(text).all(|token| token.kind.is_blank())
 }
 
 /// Words that may follow BEGIN or START. The list includes PostgreSQL's transaction options, which the shell accepts
@@ -206,7 +143,7 @@ const BEGIN_MODIFIERS: &[&str] = &[
 /// for a COMMIT or ROLLBACK that is followed by extra text, e.g. because the semicolon before the next statement is
 /// missing. SQLite rejects such a statement as a syntax error.
 pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'_>> {
-    let mut words = words(statement);
+    let mut words = tokenize(statement);
     let first = words.next()?.to_ascii_uppercase();
     let rest = |skipped: &[&str]| -> Vec<&str> {
         let mut rest = words.peekable();
@@ -226,7 +163,7 @@ pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'
             _ => Some(TransactionControl::InvalidBegin),
         },
         "SAVEPOINT" => match rest(&[])[..] {
-            [name] => Some(TransactionControl::Savepoint(unquote(name))),
+            [name] => Some(TransactionControl::Savepoint(unquoted(name))),
             _ => Some(TransactionControl::InvalidBegin),
         },
         "COMMIT" | "END" => rest(&["TRANSACTION", "WORK"])
@@ -247,29 +184,21 @@ pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'
 /// Parses `[SAVEPOINT] name` and returns the name.
 fn parse_savepoint_name<'t>(words: &[&'t str]) -> Option<&'t str> {
     match words {
-        [name] => Some(unquote(name)),
-        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquote(name)),
+        [name] => Some(unquoted(name)),
+        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquoted(name)),
         _ => None,
     }
 }
 
-fn unquote(name: &str) -> &str {
-    name.trim_matches(['"', '\'', '`', '[', ']'])
-}
-
-fn is_one_of(word: &str, known: &[&str]) -> bool {
-    known.iter().any(|known| known.eq_ignore_ascii_case(word))
-}
-
 /// Returns whether the transaction control `statement` uses PostgreSQL syntax that SQLite does not support.
 pub fn uses_postgres_only_syntax(statement: &str) -> bool {
-    starts_with_keyword(statement, &["START", "ABORT"])
-        || words(statement).any(|word| is_one_of(word, &["WORK", "ISOLATION", "READ"]))
+    begins_with(statement, &["START", "ABORT"])
+        || tokenize(statement).any(|word| is_one_of(word, &["WORK", "ISOLATION", "READ"]))
 }
 
 /// Returns the `mode` to send to `/db/transaction` for the BEGIN `statement`, e.g. `write` for `BEGIN IMMEDIATE`.
 pub fn transaction_mode(statement: &str) -> &'static str {
-    let words: Vec<String> = words(statement).map(str::to_ascii_uppercase).collect();
+    let words: Vec<String> = tokenize(statement).map(str::to_ascii_uppercase).collect();
     match words.get(1).map(String::as_str) {
         Some("IMMEDIATE" | "EXCLUSIVE") => "write",
         Some("CONCURRENT") => "concurrent",
@@ -282,17 +211,17 @@ pub fn transaction_mode(statement: &str) -> &'static str {
 
 /// If `statement` sets one of the `SESSION_PRAGMAS`, returns the PRAGMA's name in lower case.
 pub fn session_pragma_name(statement: &str) -> Option<String> {
-    let words: Vec<&str> = words(statement).take(5).collect();
+    let words: Vec<&str> = tokenize(statement).take(5).collect();
     let ([pragma, name, "=" | "(", ..] | [pragma, _, ".", name, "=" | "("]) = words.as_slice() else {
         return None;
     };
-    let name = unquote(name).to_ascii_lowercase();
+    let name = unquoted(name).to_ascii_lowercase();
     (pragma.eq_ignore_ascii_case("PRAGMA") && SESSION_PRAGMAS.contains(&name.as_str())).then_some(name)
 }
 
 /// Returns whether the PRAGMA assignment `statement` turns its setting on, as in `PRAGMA foreign_keys=ON`.
 pub fn pragma_enables_setting(statement: &str) -> bool {
-    let value = words(statement).skip_while(|word| !["=", "("].contains(word)).nth(1);
+    let value = tokenize(statement).skip_while(|word| !["=", "("].contains(word)).nth(1);
     let value = value.unwrap_or_default().trim_matches(['\'', '"']);
     is_one_of(value, &["ON", "YES", "TRUE"]) || value.parse::<i64>().is_ok_and(|number| number != 0)
 }
@@ -300,7 +229,7 @@ pub fn pragma_enables_setting(statement: &str) -> bool {
 /// Returns whether `statement` is `PRAGMA writable_schema`. SQL dumps use this PRAGMA to insert the definitions of
 /// virtual tables directly into `sqlite_schema`.
 pub fn is_writable_schema_pragma(statement: &str) -> bool {
-    let mut words = words(statement);
+    let mut words = tokenize(statement);
     let mut next_is = |word: &str| words.next().is_some_and(|found| found.eq_ignore_ascii_case(word));
     next_is("PRAGMA") && next_is("writable_schema")
 }
@@ -308,50 +237,39 @@ pub fn is_writable_schema_pragma(statement: &str) -> bool {
 /// Returns whether the effect of `statement` can depend on one of the `SESSION_PRAGMAS`. This is assumed for every
 /// write except PRAGMA and VACUUM.
 pub fn depends_on_pragmas(statement: &str) -> bool {
-    !is_read_only(statement) && !starts_with_keyword(statement, &["PRAGMA", "VACUUM"])
+    !is_read_only(statement) && !begins_with(statement, &["PRAGMA", "VACUUM"])
 }
 
 /// Returns whether `statement` starts with CREATE, DROP or ALTER, and therefore may change the schema.
 pub fn changes_schema(statement: &str) -> bool {
-    starts_with_keyword(statement, &["CREATE", "DROP", "ALTER"])
+    begins_with(statement, &["CREATE", "DROP", "ALTER"])
 }
 
 /// Returns whether every statement in `text` starts with SELECT, WITH, VALUES, EXPLAIN or PRAGMA. Such a statement may
 /// still write, e.g. `WITH … DELETE`; [`is_read_only`] is the stricter check.
 pub fn looks_like_query(text: &str) -> bool {
     const QUERY_KEYWORDS: [&str; 5] = ["SELECT", "WITH", "VALUES", "EXPLAIN", "PRAGMA"];
-    split_statements(text)
-        .0
-        .iter()
-        .all(|statement| starts_with_keyword(statement, &QUERY_KEYWORDS))
+    split_statements(text).all(|statement| begins_with(statement, &QUERY_KEYWORDS))
 }
 
 /// Returns whether `statement` appears to be read-only, based on its tokens. Unlike [`looks_like_query`], returns false
 /// for a PRAGMA that contains `=` and for a `WITH` statement that writes.
 pub fn is_read_only(statement: &str) -> bool {
     let changes = |word| is_one_of(word, &["INTO", "UPDATE", "DELETE"]);
-    let is_setting = starts_with_keyword(statement, &["PRAGMA"]) && words(statement).any(|word| word == "=");
+    let is_setting = begins_with(statement, &["PRAGMA"]) && tokenize(statement).any(|word| word == "=");
     looks_like_query(statement)
         && !is_setting
-        && !(starts_with_keyword(statement, &["WITH"]) && words(statement).any(changes))
+        && !(begins_with(statement, &["WITH"]) && tokenize(statement).any(changes))
 }
 
 /// Returns whether the last statement in `text`, ignoring transaction control, can change rows. For other statements,
 /// `rows_affected` in the response is left over from an earlier write, so the shell must not display it.
 pub fn changes_rows(text: &str) -> bool {
     const WRITE_KEYWORDS: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"];
-    let (statements, _) = split_statements(text);
-    let last = statements
-        .iter()
-        .rfind(|statement| parse_transaction_control(statement).is_none());
-    last.is_some_and(|statement| starts_with_keyword(statement, &WRITE_KEYWORDS))
-}
-
-/// Returns whether the first word of `statement` is one of `words`, ignoring case.
-fn starts_with_keyword(statement: &str, words: &[&str]) -> bool {
-    let first = tokens(statement).find(|token| token.kind == TokenKind::Word);
-    let first = first.map_or("", |token| token.text(statement));
-    words.iter().any(|word| first.eq_ignore_ascii_case(word))
+    let last = split_statements(text)
+        .filter(|statement| parse_transaction_control(statement).is_none())
+        .last();
+    last.is_some_and(|statement| begins_with(statement, &WRITE_KEYWORDS))
 }
 
 /// All keywords of SQLite, sorted. Source: <https://sqlite.org/lang_keywords.html>.
@@ -446,13 +364,11 @@ pub fn find_error_spans(sql: &str, subject: ErrorSubject<'_>) -> Vec<(usize, usi
         let end = sql.trim_end().len();
         return vec![(end, end + 1)];
     };
-    let found = tokens(sql).filter(|token| {
-        let text = token.text(sql);
-        let bare = text.trim_matches(|c| "\"`[]".contains(c));
-        !matches!(token.kind, TokenKind::Comment { .. })
-            && (text.eq_ignore_ascii_case(name) || bare.eq_ignore_ascii_case(name))
+    let found = lex(sql).filter(|token| {
+        let bare = token.text.trim_matches(|c| "\"`[]".contains(c));
+        !token.kind.is_blank() && (token.text.eq_ignore_ascii_case(name) || bare.eq_ignore_ascii_case(name))
     });
-    found.map(|token| (token.start, token.end)).collect()
+    found.map(|token| (token.start, token.end())).collect()
 }
 
 /// Returns the candidate that is most similar to `name`, if any is similar enough.
@@ -485,111 +401,4 @@ pub fn underline_span(sql: &str, span: (usize, usize)) -> String {
             .max(1),
     );
     format!("  {}\n  {before}{carets}", &sql[line_start..line_end])
-}
-
-/// The kind of a token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TokenKind {
-    /// Whitespace, including newlines.
-    Space,
-    /// `-- …` or `/* … */`.
-    Comment {
-        /// Whether the closing `*/` is missing.
-        is_unterminated: bool,
-    },
-    /// A keyword or an unquoted identifier.
-    Word,
-    /// A string literal, or an identifier in `"…"`, `` `…` `` or `[…]`.
-    Quoted {
-        /// Whether the closing quote is missing.
-        is_unterminated: bool,
-    },
-    /// A number.
-    Number,
-    /// Any other single character.
-    Symbol,
-}
-
-/// A token and its byte range in the SQL text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Token {
-    /// Kind of the token.
-    pub kind: TokenKind,
-    /// Offset of the first byte.
-    pub start: usize,
-    /// Offset after the last byte.
-    pub end: usize,
-}
-
-impl Token {
-    /// Returns the part of `text` that this token covers. `text` must be the string that was tokenized.
-    pub fn text<'t>(&self, text: &'t str) -> &'t str {
-        &text[self.start..self.end]
-    }
-}
-
-/// Splits `text` into tokens, following <https://sqlite.org/lang_expr.html>. Every byte belongs to exactly one token.
-pub fn tokens(text: &str) -> impl Iterator<Item = Token> + '_ {
-    let mut start = 0;
-    std::iter::from_fn(move || {
-        let rest = &text[start..];
-        let (kind, length) = next_token(rest)?;
-        let token = Token {
-            kind,
-            start,
-            end: start + length,
-        };
-        start = token.end;
-        Some(token)
-    })
-}
-
-/// Returns the kind and the length in bytes of the first token in `rest`, or `None` if `rest` is empty.
-fn next_token(rest: &str) -> Option<(TokenKind, usize)> {
-    let first = rest.chars().next()?;
-    let scan_while = |is_part: fn(char) -> bool| rest.find(|c| !is_part(c)).unwrap_or(rest.len());
-    Some(match first {
-        c if c.is_ascii_whitespace() => (TokenKind::Space, scan_while(|c| c.is_ascii_whitespace())),
-        '-' if rest.starts_with("--") => {
-            let end = rest.find('\n').unwrap_or(rest.len());
-            (TokenKind::Comment { is_unterminated: false }, end)
-        }
-        '/' if rest.starts_with("/*") => {
-            let end = rest[2..].find("*/");
-            let is_unterminated = end.is_none();
-            (
-                TokenKind::Comment { is_unterminated },
-                end.map_or(rest.len(), |end| end + 4),
-            )
-        }
-        '\'' | '"' | '`' => scan_quoted(rest, first),
-        '[' => scan_quoted(rest, ']'),
-        c if c.is_ascii_digit() => (
-            TokenKind::Number,
-            scan_while(|c| c.is_ascii_alphanumeric() || c == '.' || c == '_'),
-        ),
-        c if is_word_character(c) => (
-            TokenKind::Word,
-            scan_while(|c| is_word_character(c) || c.is_ascii_digit()),
-        ),
-        c => (TokenKind::Symbol, c.len_utf8()),
-    })
-}
-
-fn is_word_character(c: char) -> bool {
-    c.is_ascii_alphabetic() || c == '_' || c == '$' || !c.is_ascii()
-}
-
-/// Scans the quoted token at the start of `rest` up to its closing character `end`, and returns the token's kind and
-/// length in bytes. Two consecutive `end` characters are an escape for one, except inside `[…]`.
-fn scan_quoted(rest: &str, end: char) -> (TokenKind, usize) {
-    let mut at = 1;
-    while let Some(found) = rest[at..].find(end) {
-        at += found + 1;
-        if end == ']' || !rest[at..].starts_with(end) {
-            return (TokenKind::Quoted { is_unterminated: false }, at);
-        }
-        at += 1;
-    }
-    (TokenKind::Quoted { is_unterminated: true }, rest.len())
 }

@@ -1,0 +1,291 @@
+//! Recognizes the statements that affect a session, and selects the execution path for all others.
+//!
+//! Transaction control and session settings are carried out without SQLite, so they are recognized only if the whole
+//! statement matches SQLite's grammar. For example, `COMMIT these words` is [`StatementKind::Other`], and SQLite
+//! rejects it as a syntax error.
+//!
+//! Source: <https://sqlite.org/lang_transaction.html>, <https://sqlite.org/lang_savepoint.html>,
+//! <https://sqlite.org/pragma.html#syntax>
+
+use crate::token::{TokenKind, Tokens, is_one_of, lex, tokenize, unquoted};
+
+#[cfg(test)]
+mod tests;
+
+/// The keywords that SQLite does not accept as an unquoted name.
+#[rustfmt::skip]
+const RESERVED_KEYWORDS: &[&str] = &[
+    "ADD", "ALL", "ALTER", "AND", "AS", "AUTOINCREMENT", "BETWEEN", "CASE", "CHECK", "COLLATE", "COMMIT", "CONSTRAINT",
+    "CREATE", "DEFAULT", "DEFERRABLE", "DELETE", "DISTINCT", "DROP", "ELSE", "ESCAPE", "EXCEPT", "EXISTS", "FOREIGN",
+    "FROM", "GROUP", "HAVING", "IN", "INDEX", "INSERT", "INTERSECT", "INTO", "IS", "ISNULL", "JOIN", "LIMIT", "NOT",
+    "NOTHING", "NOTNULL", "NULL", "ON", "OR", "ORDER", "PRIMARY", "REFERENCES", "RETURNING", "SELECT", "SET", "TABLE",
+    "THEN", "TO", "TRANSACTION", "UNION", "UNIQUE", "UPDATE", "USING", "VALUES", "WHEN", "WHERE",
+];
+
+/// The kind of a statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StatementKind {
+    /// Begins or ends a transaction or a savepoint.
+    Control(Control),
+    /// `PRAGMA name=value` for a [`Setting`].
+    Set(Setting, bool),
+    /// `PRAGMA name` for a [`Setting`].
+    Get(Setting),
+    /// SELECT, VALUES, EXPLAIN or a PRAGMA that reports something.
+    Query,
+    /// INSERT or REPLACE.
+    Insert,
+    /// UPDATE or DELETE.
+    UpdateOrDelete,
+    /// Creates a table, view, index or trigger in the `temp` schema.
+    CreateTemp,
+    /// Any other statement, including text that is not valid SQL.
+    Other,
+}
+
+/// A transaction control statement. Savepoint names are unquoted, and are compared without regard to ASCII case.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Control {
+    /// `BEGIN`.
+    Begin(BeginMode),
+    /// `COMMIT` or `END`.
+    Commit,
+    /// `ROLLBACK` of the whole transaction.
+    Rollback,
+    /// `SAVEPOINT name`.
+    Savepoint(String),
+    /// `RELEASE name`.
+    Release(String),
+    /// `ROLLBACK TO name`.
+    RollbackTo(String),
+}
+
+/// The mode of a `BEGIN` statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BeginMode {
+    /// `BEGIN` or `BEGIN DEFERRED`.
+    Deferred,
+    /// `BEGIN IMMEDIATE` or `BEGIN EXCLUSIVE`.
+    Immediate,
+    /// `BEGIN CONCURRENT`, which standard SQLite does not support.
+    Concurrent,
+    /// `BEGIN READONLY` or `BEGIN TRANSACTION READONLY`, which libSQL clients send.
+    ReadOnly,
+}
+
+/// A boolean PRAGMA that changes the behavior of later statements on the same connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Setting {
+    /// `PRAGMA case_sensitive_like`.
+    CaseSensitiveLike,
+    /// `PRAGMA foreign_keys`.
+    ForeignKeys,
+    /// `PRAGMA ignore_check_constraints`.
+    IgnoreCheckConstraints,
+    /// `PRAGMA legacy_alter_table`.
+    LegacyAlterTable,
+    /// `PRAGMA recursive_triggers`.
+    RecursiveTriggers,
+}
+
+impl Setting {
+    /// All settings.
+    pub const ALL: [Self; 5] = [
+        Self::CaseSensitiveLike,
+        Self::ForeignKeys,
+        Self::IgnoreCheckConstraints,
+        Self::LegacyAlterTable,
+        Self::RecursiveTriggers,
+    ];
+
+    /// Returns the setting that `PRAGMA name` changes, ignoring case.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|setting| setting.name().eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the name of the PRAGMA.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::CaseSensitiveLike => "case_sensitive_like",
+            Self::ForeignKeys => "foreign_keys",
+            Self::IgnoreCheckConstraints => "ignore_check_constraints",
+            Self::LegacyAlterTable => "legacy_alter_table",
+            Self::RecursiveTriggers => "recursive_triggers",
+        }
+    }
+}
+
+/// A PRAGMA statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pragma<'q> {
+    /// The name in lower case, without quotes and without the schema.
+    pub name: String,
+    /// The argument of `PRAGMA name=value` or `PRAGMA name(value)`, without quotes.
+    pub value: Option<&'q str>,
+    /// Whether the text is exactly one well-formed PRAGMA, on the `main` schema or on no particular schema.
+    pub is_exact: bool,
+}
+
+impl<'q> Pragma<'q> {
+    /// Parses the PRAGMA at the start of `sql`. Returns `None` if `sql` starts with anything else.
+    pub fn parse(sql: &'q str) -> Option<Self> {
+        let mut words = tokenize(sql);
+        words.accept_keyword("PRAGMA").then_some(())?;
+        let (mut name, mut is_exact) = (words.next()?, true);
+        if words.accept_keyword(".") {
+            is_exact = unquoted(name).eq_ignore_ascii_case("main");
+            name = words.next()?;
+        }
+        let is_call = words.accept_keyword("(");
+        let mut value = None;
+        if is_call || words.accept_keyword("=") {
+            words.accept_keyword("+");
+            let text = words.rest();
+            words.accept_keyword("-");
+            let last = words.next().unwrap_or_default();
+            let is_number = last.starts_with(|first: char| first.is_ascii_digit());
+            is_exact &= is_number || is_name(last) || last.eq_ignore_ascii_case("ON");
+            // A negative number consists of two tokens.
+            let end = text.find(last).map_or(0, |start| start + last.len());
+            value = Some(unquoted(&text[..end]));
+            is_exact &= !is_call || words.accept_keyword(")");
+        }
+        Some(Self {
+            is_exact: is_exact && is_name(name) && words.is_at_end(),
+            name: unquoted(name).to_ascii_lowercase(),
+            value,
+        })
+    }
+
+    fn kind(&self) -> StatementKind {
+        // The argument of these PRAGMAs selects what to report, as in `table_info(t)`, and is not a value to store.
+        let is_report = ["_info", "_xinfo", "_list", "_check"]
+            .iter()
+            .any(|suffix| self.name.ends_with(suffix));
+        let is_maintenance = ["optimize", "incremental_vacuum"].contains(&self.name.as_str());
+        match (Setting::from_name(&self.name).filter(|_| self.is_exact), self.value) {
+            (Some(setting), Some(value)) => StatementKind::Set(setting, parse_bool(value)),
+            (Some(setting), None) => StatementKind::Get(setting),
+            (None, value) if is_report || value.is_none() && !is_maintenance => StatementKind::Query,
+            (None, _) => StatementKind::Other,
+        }
+    }
+}
+
+/// Parses the unquoted argument of a boolean PRAGMA. As in SQLite, `on`, `yes`, `true` and positive integers are true.
+pub fn parse_bool(value: &str) -> bool {
+    let digits = value.split(|next: char| !next.is_ascii_digit()).next();
+    is_one_of(value, &["on", "yes", "true"]) || digits.is_some_and(|digits| digits.contains(|digit| digit != '0'))
+}
+
+/// Classifies `statement`. If the text contains several statements, the kind describes the first, but is never
+/// [`StatementKind::Control`], [`StatementKind::Set`] or [`StatementKind::Get`].
+pub fn classify(statement: &str) -> StatementKind {
+    let mut words = tokenize(statement);
+    let mut verb = words.next().unwrap_or_default();
+    if verb.eq_ignore_ascii_case("WITH") {
+        verb = find_verb_after_common_tables(&mut words).unwrap_or_default();
+    }
+    match verb.to_ascii_uppercase().as_str() {
+        "SELECT" | "VALUES" | "EXPLAIN" => StatementKind::Query,
+        "INSERT" | "REPLACE" => StatementKind::Insert,
+        "UPDATE" | "DELETE" => StatementKind::UpdateOrDelete,
+        "PRAGMA" => Pragma::parse(statement).map_or(StatementKind::Other, |pragma| pragma.kind()),
+        "CREATE" if creates_temp_object(words.clone()) => StatementKind::CreateTemp,
+        verb => match parse_control(verb, &mut words) {
+            Some(control) if words.is_at_end() => StatementKind::Control(control),
+            Some(_) | None => StatementKind::Other,
+        },
+    }
+}
+
+/// Skips the common table expressions after WITH, and returns the keyword that starts the statement itself.
+fn find_verb_after_common_tables<'q>(words: &mut Tokens<'q>) -> Option<&'q str> {
+    let (mut depth, mut previous) = (0_usize, "");
+    for word in words {
+        match word {
+            "(" => depth += 1,
+            ")" => depth = depth.checked_sub(1)?,
+            _ if depth == 0 && previous == ")" && !is_one_of(word, &[",", "AS"]) => {
+                return is_one_of(word, &["SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE"]).then_some(word);
+            }
+            _ => {}
+        }
+        previous = word;
+    }
+    None
+}
+
+/// Returns whether the tokens after CREATE describe a temporary object, as in `TEMP VIEW v` or `TABLE temp.t`.
+fn creates_temp_object(mut words: Tokens<'_>) -> bool {
+    if words.accept_if(|word| is_one_of(word, &["TEMP", "TEMPORARY"])) {
+        return true;
+    }
+    let keywords = [
+        "UNIQUE", "VIRTUAL", "TABLE", "VIEW", "INDEX", "TRIGGER", "IF", "NOT", "EXISTS",
+    ];
+    while words.accept_if(|word| is_one_of(word, &keywords)) {}
+    words.accept("temp") && words.accept_keyword(".")
+}
+
+/// Parses the transaction control statement that starts with the uppercase keyword `verb`, if it is one.
+fn parse_control(verb: &str, words: &mut Tokens<'_>) -> Option<Control> {
+    // SQLite allows a name after TRANSACTION, and ignores it.
+    let skip_transaction = |words: &mut Tokens<'_>| words.accept_keyword("TRANSACTION") && words.accept_if(is_name);
+    Some(match verb {
+        "BEGIN" => {
+            let mut libsql_form = words.clone();
+            if libsql_form.accept_keyword("TRANSACTION") && libsql_form.clone().accept_keyword("READONLY") {
+                *words = libsql_form;
+            }
+            let modes = [
+                ("DEFERRED", BeginMode::Deferred),
+                ("IMMEDIATE", BeginMode::Immediate),
+                ("EXCLUSIVE", BeginMode::Immediate),
+                ("CONCURRENT", BeginMode::Concurrent),
+                ("READONLY", BeginMode::ReadOnly),
+            ];
+            let mode = modes.into_iter().find(|(keyword, _)| words.accept_keyword(keyword));
+            skip_transaction(words);
+            Control::Begin(mode.map_or(BeginMode::Deferred, |(_, mode)| mode))
+        }
+        "COMMIT" | "END" => {
+            skip_transaction(words);
+            Control::Commit
+        }
+        "ROLLBACK" => {
+            skip_transaction(words);
+            if !words.accept_keyword("TO") {
+                return Some(Control::Rollback);
+            }
+            words.accept_keyword("SAVEPOINT");
+            Control::RollbackTo(parse_name(words.next()?)?)
+        }
+        "SAVEPOINT" => Control::Savepoint(parse_name(words.next()?)?),
+        "RELEASE" => {
+            words.accept_keyword("SAVEPOINT");
+            Control::Release(parse_name(words.next()?)?)
+        }
+        _ => return None,
+    })
+}
+
+fn is_name(token: &str) -> bool {
+    parse_name(token).is_some()
+}
+
+/// Returns the name that `token` stands for, or `None` if SQLite does not accept the token as a name.
+fn parse_name(token: &str) -> Option<String> {
+    match lex(token).next()?.kind {
+        TokenKind::Word => (!is_one_of(token, RESERVED_KEYWORDS)).then(|| token.to_owned()),
+        TokenKind::Quoted => match token.split_at(1) {
+            ("[", rest) => rest.strip_suffix(']').map(str::to_owned),
+            // A token with an odd number of quotes is not terminated.
+            (quote, _) if token.matches(quote).count() % 2 == 1 => None,
+            (quote, rest) => Some(rest.strip_suffix(quote)?.replace(&quote.repeat(2), quote)),
+        },
+        _ => None,
+    }
+}

@@ -1,0 +1,20 @@
+//! Tokenizes, splits and classifies SQL text without a database connection.
+//!
+//! Some decisions must be made before SQLite sees a statement. For example, the shell must know whether a line ends a
+//! statement, and a session must route `COMMIT` to the Raft log instead of a connection. The server and the shell make
+//! all such decisions with this crate, so that they cannot disagree.
+//!
+//! This crate is not a parser. SQLite remains the authority on whether a statement is valid and whether it writes:
+//! text that is not recognized exactly is passed on to SQLite, and a statement that is classified as a query runs on a
+//! connection that cannot write.
+
+mod classify;
+mod split;
+mod token;
+
+pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, classify, parse_bool};
+pub use crate::split::{SplitState, is_complete, split_statements};
+pub use crate::token::{
+    Token, TokenKind, Tokens, begins_with, contains_word, is_one_of, lex, parameter_names, scan_token, tokenize,
+    unquoted,
+};
