@@ -145,10 +145,12 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     };
     cluster.nodes[0].wait_for("/status?key=store.nodes", left(2)).await;
     cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
-    let counters =
-        async |node: &TestServer| node.get("/debug/vars?key=store").await.json()["store"]["nodes_reaped_ok"].clone();
-    let reaped = [counters(&cluster.nodes[0]).await, counters(&cluster.nodes[1]).await];
-    assert!(reaped.contains(&1.into()), "{reaped:?}");
+    // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it commits.
+    let is_counted = |response: &crate::server::TestResponse| response.json()["store"]["nodes_reaped_ok"] == 1;
+    tokio::select! {
+        _ = cluster.nodes[0].wait_for("/debug/vars?key=store", is_counted) => {}
+        _ = cluster.nodes[1].wait_for("/debug/vars?key=store", is_counted) => {}
+    }
     assert_eq!(
         cluster.nodes[0].get("/status?key=store.reap_timeout").await.json(),
         "4s"
