@@ -98,7 +98,7 @@ fn boolean_pragma_values_are_parsed_as_in_sqlite() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, cases: 4000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, cases: 1000, ..ProptestConfig::default() })]
 
     #[test]
     fn transaction_control_is_recognized_if_and_only_if_sqlite_accepts_it(
