@@ -14,7 +14,6 @@ pub mod entry;
 pub mod error;
 pub mod request;
 pub mod rows;
-pub mod sql;
 
 use std::fmt;
 

@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::check::{self, CheckDepth, IntegrityReport};
 use crate::error::Error;
-use crate::ffi::statement::to_sql_error;
+use crate::ffi::statement::{SqlError, to_sql_error};
 use crate::generations::Generation;
 use crate::open::{self, DatabaseOptions};
 use crate::read::pool::ReaderPool;
