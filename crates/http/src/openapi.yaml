@@ -1176,6 +1176,7 @@ components:
       properties:
         results: { type: array, items: { type: object } }
         error: { type: string }
+        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error. A failed statement has the same field in its element of `results`." }
         code: { $ref: "#/components/schemas/ErrorCode" }
         time: { type: number }
         raft_index: { type: integer }

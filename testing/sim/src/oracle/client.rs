@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use command::entry::SettingsChange;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
 
 use crate::client::is_rejection;
