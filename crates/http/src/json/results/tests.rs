@@ -374,7 +374,7 @@ fn failed_result_set_in_write_reply_contains_only_the_error() {
         rows: vec![Row {
             cells: vec![Cell { value: None }],
         }],
-        error: Some("integer overflow".to_owned()),
+        error: Some(SqlError::new("integer overflow")),
     };
     assert_eq!(
         encode_reply(
