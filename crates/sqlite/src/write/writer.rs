@@ -435,6 +435,38 @@ impl DatabaseWriter {
         Ok(progress)
     }
 
+    /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe against
+    /// power loss, because SQLite fsyncs the new WAL header first.
+    pub fn limit_wal_file(&self, frames: u32) -> Result<(), Error> {
+        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+        self.engine()
+            .with_internal("limit the size of the WAL", |cached_connection| {
+                let connection = cached_connection.connection();
+                Ok(open::set_pragma(connection, "journal_size_limit", &bytes.to_string()))
+            })?
+    }
+
+    /// Commits a transaction that changes nothing. After a complete checkpoint, this restarts the WAL without waiting
+    /// for the next write. Must be called between batches.
+    pub fn restart_wal(&mut self) -> Result<(), Error> {
+        // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
+        let different = ReplicaState {
+            effect: !self.state.effect,
+            ..self.state.clone()
+        };
+        let committed = self.begin().and_then(|()| {
+            self.engine()
+                .with_internal("write sqlite_quorlite", |cached_connection| {
+                    system_tables::write_state(cached_connection, &different)
+                })?;
+            self.commit()
+        });
+        if !matches!(committed, Ok(Ok(()))) {
+            self.rollback()?;
+        }
+        committed.map(drop)
+    }
+
     /// Runs an internal statement. Any error is a node failure.
     pub(crate) fn run_internal(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
         self.engine().run_internal_with_values(sql, values)

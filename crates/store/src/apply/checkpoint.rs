@@ -14,6 +14,9 @@
 //! Short queries leave their read snapshots open for the next query. A checkpoint cannot copy past an open snapshot, so
 //! idle snapshots are closed before each copy. They are closed again after the last copy, so that any snapshot that is
 //! open when the next transaction begins does not depend on the WAL.
+//!
+//! A restarted WAL reuses its file. A large write such as VACUUM makes that file *oversized*, so the restart also
+//! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -33,6 +36,9 @@ const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
 /// When the WAL size reaches this multiple of the checkpoint threshold, open interactive transactions are aborted,
 /// because their read snapshots prevent the checkpoint from completing.
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
+/// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
+/// they do not pay for growing the file again after each restart.
+const OVERSIZED_WAL_FACTOR: u32 = 8;
 /// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
 /// RETRY_GROWTH_DIVISOR` frames.
 const RETRY_GROWTH_DIVISOR: u32 = 2;
@@ -107,7 +113,19 @@ impl Checkpoints {
     /// frames durable.
     pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {
         let is_idle = self.running_backfill.as_ref().is_none_or(JoinHandle::is_finished);
-        is_idle && writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)
+        is_idle && self.should_attempt(writer.wal_frames())
+    }
+
+    /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. An oversized WAL that has stopped
+    /// growing is retried without backoff, because no write may ever end the backoff.
+    fn should_attempt(&self, frames: u32) -> bool {
+        let has_restarted = frames < self.last_frames;
+        (frames >= self.threshold_frames && (has_restarted || frames >= self.retry_at_frames))
+            || (frames > self.file_frames_max() && frames == self.last_frames)
+    }
+
+    fn file_frames_max(&self) -> u32 {
+        self.threshold_frames.saturating_mul(OVERSIZED_WAL_FACTOR)
     }
 
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
@@ -141,13 +159,15 @@ impl Checkpoints {
         if frames < self.last_frames {
             self.reset();
         }
+        let should_attempt = self.should_attempt(frames);
         self.last_frames = frames;
         self.poll_backfill()?;
-        if self.running_backfill.is_some() || frames < self.threshold_frames.max(self.retry_at_frames) {
+        let is_backing_off = frames < self.retry_at_frames;
+        if self.running_backfill.is_some() || !should_attempt || (is_backing_off && frames <= self.file_frames_max()) {
             return Ok(());
         }
         self.release_snapshots();
-        if frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
+        if !is_backing_off && frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
             self.abort_forks();
         }
         let remaining = frames.saturating_sub(self.backfilled);
@@ -222,6 +242,10 @@ impl Checkpoints {
         let result = writer.finish_checkpoint()?;
         self.release_snapshots();
         self.record_backfill(result);
+        writer.limit_wal_file(self.file_frames_max())?;
+        if self.last_frames > self.file_frames_max() && result.is_some_and(|result| !result.is_blocked_by_reader()) {
+            writer.restart_wal()?;
+        }
         // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
         // before trying again.
         self.back_off();

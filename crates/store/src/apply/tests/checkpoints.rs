@@ -1,4 +1,4 @@
-//! Tests how the WAL is fsynced while a reader blocks checkpoints.
+//! Tests how the WAL is fsynced while a reader blocks checkpoints, and how it shrinks afterward.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -42,6 +42,45 @@ impl FileFaults for WalCounters {
     }
 }
 
+fn pin_snapshot(fixture: &Fixture) -> ContentSnapshot {
+    let limits = SnapshotLimits {
+        age_max: Duration::from_secs(600),
+        cancel: QueryCancelToken::new(),
+    };
+    let generation = fixture.generations.current();
+    ContentSnapshot::pin(generation, &fixture.options, Arc::new(Instant::now), limits).unwrap()
+}
+
+#[test]
+fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
+    for in_background in [false, true] {
+        let mut fixture = Fixture::new();
+        fixture.applier().set_checkpoint_threshold(16);
+        fixture.applier().checkpoints_in_background = in_background;
+        let wal = fixture.generations.current().database().with_extension("sqlite-wal");
+        let wal_frames_after_maintenance = |fixture: &mut Fixture| {
+            for _ in 0..4 {
+                fixture.applier().database_mut().checkpoints.wait_for_backfill();
+                fixture.applier().advance_checkpoint().unwrap();
+            }
+            std::fs::metadata(&wal).unwrap().len() / FRAME_BYTES
+        };
+        fixture.execute("CREATE TABLE t(a)");
+        let reader = pin_snapshot(&fixture);
+        fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+        let (content, next_index) = (fixture.content_hash(), fixture.next_index());
+        let effect = fixture.applier().applied().effect;
+        assert!(wal_frames_after_maintenance(&mut fixture) > 480);
+
+        drop(reader);
+        assert_eq!(wal_frames_after_maintenance(&mut fixture), 128);
+
+        fixture.reopen();
+        assert_eq!((fixture.content_hash(), fixture.next_index()), (content, next_index));
+        assert_eq!(fixture.applier().applied().effect, effect);
+    }
+}
+
 /// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next
 /// checkpoint has to fsync, no matter how long the reader keeps its snapshot open.
 #[test]
@@ -55,17 +94,7 @@ fn pinned_wal_is_synced_as_it_grows() {
         fixture.applier().set_checkpoint_threshold(THRESHOLD_FRAMES);
         fixture.applier().checkpoints_in_background = in_background;
         fixture.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
-        let limits = SnapshotLimits {
-            age_max: Duration::from_secs(600),
-            cancel: QueryCancelToken::new(),
-        };
-        let reader = ContentSnapshot::pin(
-            fixture.generations.current(),
-            &fixture.options,
-            Arc::new(Instant::now),
-            limits,
-        )
-        .unwrap();
+        let reader = pin_snapshot(&fixture);
 
         for _ in 0..2500 {
             fixture.execute("INSERT INTO t(b) VALUES(zeroblob(3000))");
