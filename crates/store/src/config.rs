@@ -87,6 +87,8 @@ pub struct Config {
     pub recovery: Option<Vec<RecoveryMember>>,
     /// Options for the Raft log.
     pub log: log::LogOptions,
+    /// The SQLite version that this node reports to its peers. Tests override it to simulate an upgrade.
+    pub sqlite_version: String,
 }
 
 impl Config {
@@ -130,6 +132,7 @@ impl Config {
             reap_timeouts: ReapTimeouts::default(),
             recovery: None,
             log: log::LogOptions::default(),
+            sqlite_version: sqlite::version().to_owned(),
         }
     }
 }

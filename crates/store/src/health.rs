@@ -23,7 +23,7 @@
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a verification confirms the received database.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -42,6 +42,7 @@ use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
+use crate::config::Config;
 use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
 use crate::error::{Error, error_chain};
@@ -80,6 +81,8 @@ pub struct DatabaseHealth {
     pub internal_state: Option<StateHash>,
     /// The result of SQLite's integrity check from the latest verification.
     pub integrity_check: Option<StateHash>,
+    /// The SQLite versions of this node and its reachable peers. There is more than one during a rolling upgrade.
+    pub sqlite_versions: BTreeSet<String>,
 }
 
 /// Number of alarm messages to keep, which should be enough to last until an operator investigates. Older alarms appear
@@ -96,6 +99,7 @@ pub(crate) struct ReplicaHealth {
     pub alarms: AtomicU64,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: AtomicU64,
+    sqlite_version: String,
     /// Peer reports, alarm history and other state that changes rarely.
     state: Mutex<State>,
     /// True while this node suspects its own database and therefore requests a cluster-wide verification. See
@@ -135,6 +139,8 @@ pub(crate) struct HealthReport {
     pub clock_offset_us: Option<i64>,
     /// The SQLite extensions that are available on the node, or `None` if it did not report them.
     pub extensions: Option<Vec<ExtensionId>>,
+    /// The version of SQLite that the node runs, e.g. `3.51.3`.
+    pub sqlite_version: String,
     /// Index of the last entry that the node has applied.
     pub applied: u64,
     /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
@@ -155,8 +161,8 @@ pub(crate) struct HealthReport {
 
 impl ReplicaHealth {
     /// Loads the quarantine state and the origin of the `current` generation from the data directory.
-    pub(crate) fn open(dir: &Path, current: &Generation) -> Result<Self, Error> {
-        let quarantine = Quarantine::open(dir, current.number())?;
+    pub(crate) fn open(config: &Config, current: &Generation) -> Result<Self, Error> {
+        let quarantine = Quarantine::open(&config.dir, current.number())?;
         let origin = match DatabaseOrigin::read(current.dir())? {
             OriginStatus::Local => None,
             OriginStatus::Received(origin) => Some(origin),
@@ -168,6 +174,7 @@ impl ReplicaHealth {
         Ok(Self {
             quarantine,
             is_suspect: AtomicBool::new(origin.is_some()),
+            sqlite_version: config.sqlite_version.clone(),
             state: Mutex::new(State {
                 origin,
                 ..State::default()
@@ -176,8 +183,8 @@ impl ReplicaHealth {
         })
     }
 
-    /// Returns this node's report on its own database. Only the hashes and the quarantine and verification state are
-    /// set. The caller fills in the other fields.
+    /// Returns this node's report on its own database. Only the hashes, the SQLite version and the quarantine and
+    /// verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
         HealthReport {
             state_hashes: self.state_hashes.all(),
@@ -187,6 +194,7 @@ impl ReplicaHealth {
             source: self.state.lock().origin.as_ref().map(|origin| origin.source),
             clock_offset_us: None,
             extensions: None,
+            sqlite_version: self.sqlite_version.clone(),
             applied: 0,
             blocked_index: None,
             delivered: 0,
@@ -249,6 +257,14 @@ impl ReplicaHealth {
         let (quarantines, last_quarantine) = self.quarantine.history();
         let mut alarms = self.state.lock().alarms.clone();
         let last_alarm = alarms.pop_back();
+        let mut sqlite_versions = BTreeSet::from([self.sqlite_version.clone()]);
+        sqlite_versions.extend(
+            self.state
+                .lock()
+                .peers
+                .values()
+                .map(|report| report.sqlite_version.clone()),
+        );
         DatabaseHealth {
             quarantine: self.quarantine.reason(),
             quarantines,
@@ -261,14 +277,14 @@ impl ReplicaHealth {
             content: self.state_hashes.last(HashKind::Content),
             internal_state: self.state_hashes.last(HashKind::InternalState),
             integrity_check: self.state_hashes.last(HashKind::IntegrityCheck),
+            sqlite_versions,
         }
     }
 
-    /// Requests a cluster-wide verification. Called when SQLite reads corrupt pages on this node, or when a peer finds
-    /// a problem in a database that this node sent.
-    pub(crate) fn request_verification(&self) {
+    /// Requests a cluster-wide verification, and logs `reason`.
+    pub(crate) fn request_verification(&self, reason: &str) {
         if !self.is_suspect.swap(true, Ordering::Relaxed) {
-            warn!("database may be corrupt; requesting verification on all nodes");
+            warn!(reason, "requesting verification on all nodes");
         }
     }
 

@@ -656,6 +656,7 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "quarantines": health.quarantines,
         "last_quarantine": health.last_quarantine,
         "resyncs": health.resyncs,
+        "sqlite_versions": health.sqlite_versions,
         "effect": hash(health.effect),
         "content": hash(health.content),
         "intact": health.integrity_check.map(|check| check.hash == INTACT),

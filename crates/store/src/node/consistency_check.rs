@@ -27,6 +27,7 @@ use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
 use crate::health::{HealthReport, describe_hash_kind};
 use crate::member::{ClusterMember, NodeId, Peer};
+use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
 use crate::raft::control::HealthPoller;
 use crate::raft::{RaftNode, snapshot};
@@ -85,6 +86,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 struct HealthMonitor {
     poller: HealthPoller,
     schedule: PersistentSchedule,
+    upgrade: UpgradeMonitor,
     /// Diverged nodes for which an alarm has already been raised.
     reported: BTreeSet<NodeId>,
     /// How many times each peer's process had entered quarantine, as of its last report.
@@ -112,6 +114,7 @@ impl HealthMonitor {
                 Instant::now(),
                 now_us,
             ),
+            upgrade: UpgradeMonitor::default(),
             reported: BTreeSet::new(),
             quarantines: BTreeMap::new(),
             tie: None,
@@ -125,7 +128,7 @@ impl HealthMonitor {
     async fn run_once(&mut self, inner: &Arc<Inner>) {
         let health = &inner.raft_node.progress.health;
         if inner.databases.readers().take_corruption_flag() {
-            health.request_verification();
+            health.request_verification("database may be corrupt");
         }
         let members = Node { inner: inner.clone() }.members();
         let me = inner.peer.id;
@@ -146,11 +149,36 @@ impl HealthMonitor {
             .clocks
             .update_offsets(me, &members, clock_offsets);
         self.compare_reports(inner, &members, &reports);
+        self.compare_sqlite_versions(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
         self.step_down_and_resync(inner).await;
         let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
         self.verify_if_due(inner, is_requested).await;
+    }
+
+    /// Warns while the members run different SQLite versions, and requests a verification after they stop doing so.
+    fn compare_sqlite_versions(
+        &mut self,
+        inner: &Inner,
+        members: &[ClusterMember],
+        reports: &BTreeMap<NodeId, HealthReport>,
+    ) {
+        let health = &inner.raft_node.progress.health;
+        let version_of = |id: NodeId| match id == inner.peer.id {
+            true => Some(inner.config.sqlite_version.as_str()),
+            false => reports.get(&id).map(|report| report.sqlite_version.as_str()),
+        };
+        let versions: Vec<_> = members
+            .iter()
+            .map(|member| (member.peer.name.as_str(), version_of(member.peer.id)))
+            .collect();
+        if self
+            .upgrade
+            .observe(&versions, health.last_verification(), Instant::now())
+        {
+            health.request_verification("all nodes are running the same SQLite version again");
+        }
     }
 
     /// Compares the reports of all nodes, raises alarms, and quarantines this node if it has diverged.

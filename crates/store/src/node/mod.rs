@@ -21,6 +21,7 @@ pub mod load;
 mod maintenance;
 mod open;
 mod skip;
+mod sqlite_versions;
 pub mod status;
 pub mod transaction;
 mod write_lock;

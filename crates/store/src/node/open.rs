@@ -67,7 +67,7 @@ impl Node {
         let lock = identity::lock_data_dir(&config.dir)?;
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
-        let health = ReplicaHealth::open(&config.dir, &databases.current())?;
+        let health = ReplicaHealth::open(&config, &databases.current())?;
         let progress = Arc::new(NodeProgress::new(health, environment.clock.clone()));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);

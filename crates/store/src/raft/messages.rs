@@ -224,6 +224,9 @@ pub(crate) struct StateHashesResponse {
     /// See [`HealthReport::last_leader_term`].
     #[prost(uint64, tag = "13")]
     pub last_leader_term: u64,
+    /// The version of SQLite that the node runs.
+    #[prost(string, tag = "20")]
+    pub sqlite_version: String,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

@@ -138,7 +138,9 @@ impl RaftPeerClient {
             .get_ref()
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
         if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
-            self.progress.health.request_verification();
+            self.progress
+                .health
+                .request_verification("a peer found a problem in the database that this node sent");
         }
         warn!(peer = %self.peer.name, error = error_chain(error), "could not send database, will retry");
     }

@@ -237,11 +237,8 @@ impl<'a> DatabaseRecovery<'a> {
             });
         }
         if applier.was_closed_elsewhere() {
-            warn!(
-                "another program has opened this node's database and may have modified it; requesting verification \
-                 on all nodes"
-            );
-            self.health.request_verification();
+            self.health
+                .request_verification("another program has opened this node's database and may have modified it");
         }
         Ok(applier)
     }

@@ -23,3 +23,4 @@ mod single_node;
 mod skip;
 mod support;
 mod transactions;
+mod upgrades;
