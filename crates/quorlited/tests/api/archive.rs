@@ -216,6 +216,23 @@ async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServ
     }
 }
 
+/// Waits until the archive lag that `leader` reports implies that all writes acknowledged so far are archived. Returns
+/// the time until which the archive is complete.
+async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
+    let started = Instant::now();
+    let mut ticker = tokio::time::interval(Duration::from_millis(20));
+    loop {
+        let now = Instant::now();
+        let lag_seconds = fetch_archive_lag_seconds(leader).await;
+        let elapsed = now.duration_since(started);
+        if lag_seconds < elapsed.as_secs_f64() {
+            return started + elapsed.saturating_sub(Duration::from_secs_f64(lag_seconds));
+        }
+        assert!(elapsed < TEST_TIMEOUT, "the archive is behind:\n{}", leader.log());
+        ticker.tick().await;
+    }
+}
+
 /// Asserts that all files under `dir` are encrypted, and returns the number of files.
 fn count_encrypted_files(dir: &Path) -> usize {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
@@ -279,8 +296,7 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
         let next = wait_for_archiving_leader(&left).await;
         wait_for_rows(&written, 20).await;
         wait_until_archived(next).await;
-        let now = Instant::now();
-        let archived_until = now - Duration::from_secs_f64(fetch_archive_lag_seconds(next).await);
+        let archived_until = wait_until_archive_lag_covers_now(next).await;
         left.iter().for_each(|node| node.send_signal("KILL"));
         stop.store(true, Ordering::Relaxed);
         archived_until

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use backup::testing::{Fault, TestBucket};
 
-use crate::cluster::{TestCluster, assert_same_content};
+use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster, assert_same_content};
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
@@ -35,7 +35,9 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     let (temp_dir, _) = temp_data_dir();
     let bucket = TestBucket::start().await;
     let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "no_compress": true,"#);
-    let mut cluster = TestCluster::form_with(&["-auto-backup", path.to_str().unwrap()]).await;
+    let mut args = vec!["-auto-backup", path.to_str().unwrap()];
+    args.extend(STABLE_LEADER_FLAGS);
+    let mut cluster = TestCluster::form_with(&args).await;
     bucket.fail_uploads(Some(Fault::Hang), 1);
     let written = cluster.nodes[1]
         .post_text(
@@ -55,8 +57,8 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     bucket.fail_uploads(None, 0);
     wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
 
-    let content = cluster.nodes[0].get("/quorlite/hash").await.json()["hash"].clone();
     assert_same_content(&cluster.nodes).await;
+    let content = cluster.nodes[0].get("/quorlite/hash").await.json()["hash"].clone();
     let (temp_dir, dir) = temp_data_dir();
     let path = write_backup_config(&temp_dir, &bucket, "");
     let args = ["-auto-restore", path.to_str().unwrap()];

@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::TestCluster;
+use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
 use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, temp_data_dir};
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
@@ -99,11 +99,12 @@ impl TestWebhook {
     }
 }
 
-/// Writes a CDC configuration with short retry delays, and returns its path.
-fn write_cdc_config(dir: &std::path::Path, sink: &TestWebhook) -> String {
+/// Writes a CDC configuration with short retry delays, and returns its path. A delivery that takes longer than
+/// `transmit_timeout` is repeated.
+fn write_cdc_config(dir: &std::path::Path, sink: &TestWebhook, transmit_timeout: &str) -> String {
     let path = dir.join("cdc.json");
     let config = json!({"endpoint": sink.url, "service_id": "eu-1", "transmit_min_backoff": "20ms",
-        "transmit_timeout": "200ms", "max_batch_delay": "10ms", "high_watermark_interval": "100ms"});
+        "transmit_timeout": transmit_timeout, "max_batch_delay": "10ms", "high_watermark_interval": "100ms"});
     std::fs::write(&path, config.to_string()).unwrap();
     path.to_str().unwrap().to_owned()
 }
@@ -165,7 +166,7 @@ async fn write_is_delivered_to_stdout() {
 async fn delivery_is_complete_and_ordered_after_failures_and_a_crash() {
     let sink = TestWebhook::start(WebhookMode::Failing).await;
     let (temp_dir, dir) = temp_data_dir();
-    let config = write_cdc_config(temp_dir.path(), &sink);
+    let config = write_cdc_config(temp_dir.path(), &sink, "200ms");
     let mut server = TestServer::start(&dir, &["-cdc-config", &config]).await;
     server.post_text("/db/execute", CREATE_TABLE).await;
     let mut indexes = Vec::new();
@@ -225,8 +226,10 @@ async fn insert_rows(server: &TestServer, count: usize) -> Vec<Value> {
 async fn new_leader_delivers_pending_changes() {
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
     let (temp_dir, _) = temp_data_dir();
-    let config = write_cdc_config(temp_dir.path(), &sink);
-    let cluster = TestCluster::form_with(&["-cdc-config", &config]).await;
+    let config = write_cdc_config(temp_dir.path(), &sink, "5s");
+    let mut args = vec!["-cdc-config", config.as_str()];
+    args.extend(STABLE_LEADER_FLAGS);
+    let cluster = TestCluster::form_with(&args).await;
     let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
@@ -382,7 +385,7 @@ async fn large_row_is_not_copied_for_consumers_that_skip_values() {
 async fn changes_that_exceed_memory_pause_delivery_with_an_error() {
     let (_temp_dir, dir) = temp_data_dir();
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
-    let config = write_cdc_config(dir.parent().unwrap(), &sink);
+    let config = write_cdc_config(dir.parent().unwrap(), &sink, "5s");
     let server = TestServer::start(&dir, &["-cdc-config", &config]).await;
     let mut feed = JsonLineStream::open(&server, "/db/changes?tables=wide").await;
     let from = feed.next().await["through"].clone();
@@ -486,7 +489,7 @@ async fn invalid_subscription_is_rejected() {
 
 #[tokio::test]
 async fn query_returns_the_index_from_which_to_resume_the_change_feed() {
-    let cluster = TestCluster::form().await;
+    let cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
     let follower = &cluster.nodes[1];
     follower.post_text("/db/execute", CREATE_TABLE).await;
     let indexes = insert_rows(follower, 2).await;

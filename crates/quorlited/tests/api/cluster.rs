@@ -1,10 +1,16 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
+use std::time::{Duration, Instant};
+
 use hyper::Method;
 use serde_json::Value;
 use tokio_rustls::TlsConnector;
 
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+
+/// Flags for tests that need the first node to remain the leader. With the default timeout, a busy machine can delay
+/// heartbeats for long enough to cause an election.
+pub const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=2s", "-raft-commit-timeout=100ms"];
 
 pub struct TestCluster {
     temp_dirs: Vec<tempfile::TempDir>,
@@ -78,11 +84,11 @@ async fn wait_for_leader_id(server: &TestServer) -> String {
 
 #[tokio::test]
 async fn all_nodes_return_the_same_responses() {
-    assert_same_responses(&TestCluster::form().await, "http").await;
+    assert_same_responses(&TestCluster::form_with(&STABLE_LEADER_FLAGS).await, "http").await;
 }
 
 /// Runs writes and reads through different nodes, and asserts that the responses do not depend on which node receives
-/// the request. `scheme` is the URL scheme that redirects must use.
+/// the request. `scheme` is the URL scheme that redirects must use. The first node must remain the leader.
 pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
     let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
@@ -134,10 +140,20 @@ pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
 
 /// Waits until all nodes report the same applied index and content hash.
 pub async fn assert_same_content(nodes: &[TestServer]) {
-    let expected = nodes[0].get("/quorlite/hash").await.json();
-    for node in nodes {
-        node.wait_for("/quorlite/hash", |response| response.json() == expected)
-            .await;
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(Duration::from_millis(10));
+    // Query every node in each round, because any of them may be behind, and an election appends another entry.
+    loop {
+        let mut hashes = Vec::new();
+        for node in nodes {
+            let response = node.get("/quorlite/hash").await;
+            hashes.push((response.status, response.body));
+        }
+        if hashes.iter().all(|hash| hash.0 == 200 && hash.1 == hashes[0].1) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{hashes:?}\n{}", nodes[0].log());
+        ticker.tick().await;
     }
 }
 
@@ -156,13 +172,15 @@ async fn leadership_is_transferred_on_request_and_on_sigterm() {
         })
         .await;
     }
-    let third = cluster.nodes.remove(2);
-    third.stop().await;
-    let leader: Value = cluster.nodes[0]
-        .wait_for("/leader", |response| response.status == 200)
-        .await
-        .json();
-    assert_ne!(leader["id"], "n3");
+    let mut third = cluster.nodes.remove(2);
+    third.send_signal("TERM");
+    assert!(third.wait_for_exit().await.success(), "{}", third.log());
+    assert!(third.log().contains("transferred leadership"), "{}", third.log());
+    cluster.nodes[0]
+        .wait_for("/leader", |response| {
+            response.status == 200 && response.json()["id"] != "n3"
+        })
+        .await;
     let response = cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE after_it (a)"]"#)
         .await;
@@ -224,7 +242,7 @@ async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
 
 #[tokio::test]
 async fn removed_node_explains_how_to_rejoin() {
-    let mut cluster = TestCluster::form().await;
+    let mut cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");
     third.wait_for_exit().await;
@@ -293,7 +311,13 @@ async fn read_replica_serves_reads_and_does_not_vote() {
         .await;
     assert_eq!(read.header("x-rqlite-served-by"), Some(replica.http.as_str()));
     assert!(read.body.ends_with(r#""values":[[1]]}]}"#), "{}", read.body);
-    let nodes = cluster.nodes[1].get("/nodes?ver=2&nonvoters").await.json();
+    // The replica may have joined before this follower received the new membership.
+    let nodes = cluster.nodes[1]
+        .wait_for("/nodes?ver=2&nonvoters", |response| {
+            response.body.contains(r#""id":"r1""#)
+        })
+        .await
+        .json();
     let listed: Vec<(&str, bool)> = nodes["nodes"]
         .as_array()
         .unwrap()
@@ -345,6 +369,8 @@ async fn existing_single_node_logs_that_it_will_not_bootstrap() {
 async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
     let (_temp_dir, dir) = temp_data_dir();
     let unreachable = Addresses::free();
+    // A listener that never responds keeps the node joining for several seconds, or until the listener is closed.
+    let unresponsive = std::net::TcpListener::bind(unreachable.raft.as_str()).unwrap();
     let args = [
         "-join",
         unreachable.raft.as_str(),
@@ -357,6 +383,7 @@ async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
     server
         .wait_for("/readyz?noleader", |response| response.status == 200)
         .await;
+    drop(unresponsive);
     assert_eq!(server.wait_for_exit().await.code(), Some(1));
 }
 
@@ -432,6 +459,8 @@ async fn restarted_node_is_ready_once_it_reports_a_leader() {
     cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#)
         .await;
+    // A node that missed the write would know the leader before it has caught up.
+    assert_same_content(&cluster.nodes).await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");
     third.wait_for_exit().await;

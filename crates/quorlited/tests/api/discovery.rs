@@ -274,7 +274,7 @@ async fn bootstrapping_node_reports_which_nodes_are_missing() {
         )
     );
     assert_eq!(node.get("/status?key=cluster.waiting").await.json(), expected);
-    assert!(node.log().contains(&expected), "{}", node.log());
+    node.wait_for_log(&expected).await;
     let disco = node.get("/status?key=disco").await.json();
     assert_eq!((&disco["mode"], &disco["name"]), (&"dns".into(), &"nodes.test".into()));
     assert_eq!(disco["last_addresses"].as_array().map(Vec::len), Some(2));

@@ -83,11 +83,14 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
     for node in &cluster.nodes {
         let alarmed = node.wait_for("/status?key=store.divergence", |response| {
             response.json()["alarms"] != 0
+                && response.json()["last_alarm"]
+                    .as_str()
+                    .is_some_and(|text| !text.is_empty())
         });
         let status = alarmed.await.json();
         assert!(status["last_alarm"].as_str().unwrap().contains("n3"), "{status}");
         assert_eq!(status["quarantines"], 0);
-        assert!(node.log().contains("replicas have diverged"), "{}", node.log());
+        node.wait_for_log("replicas have diverged").await;
     }
     cluster.nodes.push(third);
     assert_same_content(&cluster.nodes).await;

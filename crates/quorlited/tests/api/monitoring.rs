@@ -1,7 +1,7 @@
 //! Tests listing and canceling running queries, request limits, the slow query log and metrics.
 
 use hyper::Method;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::server::{TestResponse, TestServer, temp_data_dir};
@@ -82,8 +82,10 @@ async fn client_disconnect_cancels_its_query() {
 async fn stalled_client_is_disconnected() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-node-id", "n1", "-http-stall-timeout", "300ms"]).await;
-    let socket = start_query(&server, ENDLESS_ROWS_QUERY).await;
-    wait_until_query_is_listed(&server).await;
+    let mut socket = start_query(&server, ENDLESS_ROWS_QUERY).await;
+    // The query is listed only briefly, so detect its start by receiving the first rows.
+    let mut first_rows = [0_u8; 4096];
+    socket.read_exact(&mut first_rows).await.unwrap();
     wait_until_no_query_is_running(&server).await;
     drop(socket);
 }

@@ -175,8 +175,9 @@ async fn existing_member_can_restart_while_its_join_target_is_down() {
     );
     back.wait_for_log("could not join through these addresses; continuing")
         .await;
+    back.wait_ready().await;
     let written = back.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    assert!(!written.contains("error"), "{written}");
+    assert_eq!(written, r#"{"results":[{}]}"#);
 }
 
 #[tokio::test]
