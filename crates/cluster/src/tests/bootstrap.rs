@@ -53,6 +53,12 @@ async fn bootstrap_times_out_with_two_of_three_nodes() {
     let n3 = TestNode::start_with_bootstrap_expect("n3", 3).await;
     let all = [&n1, &n2, &n3];
     n3.serving.abort();
+    // Announce n2 in advance, because n1 may time out before it receives the announcement from n2's own search.
+    let notify = NotifyRequest {
+        peer: Some(n2.peer().into()),
+        expect: 3,
+    };
+    n2.client.notify(n1.address(), notify, TEST_TIMEOUT).await.unwrap();
     let form = |node| run_bootstrap(node, true, &all, Duration::from_millis(300));
     let (first, second) = tokio::join!(form(&n1), form(&n2));
     let error = first.unwrap_err().to_string();
