@@ -68,6 +68,8 @@ pub(super) struct Checkpoints {
     /// WAL size in frames at the previous call to [`Self::advance`]. If the WAL is smaller at the next call, SQLite has
     /// restarted the WAL.
     last_frames: u32,
+    /// Whether the WAL had the same size at the previous two calls to [`Self::advance`].
+    is_wal_idle: bool,
 }
 
 impl Checkpoints {
@@ -83,6 +85,7 @@ impl Checkpoints {
             remaining: None,
             retry_at_frames: 0,
             last_frames: 0,
+            is_wal_idle: false,
         }
     }
 
@@ -121,7 +124,7 @@ impl Checkpoints {
     fn should_attempt(&self, frames: u32) -> bool {
         let has_restarted = frames < self.last_frames;
         (frames >= self.threshold_frames && (has_restarted || frames >= self.retry_at_frames))
-            || (frames > self.file_frames_max() && frames == self.last_frames)
+            || (frames > self.file_frames_max() && frames == self.last_frames && self.is_wal_idle)
     }
 
     fn file_frames_max(&self) -> u32 {
@@ -160,6 +163,7 @@ impl Checkpoints {
             self.reset();
         }
         let should_attempt = self.should_attempt(frames);
+        self.is_wal_idle = frames == self.last_frames;
         self.last_frames = frames;
         self.poll_backfill()?;
         let is_backing_off = frames < self.retry_at_frames;

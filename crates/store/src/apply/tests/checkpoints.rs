@@ -59,7 +59,7 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
         fixture.applier().checkpoints_in_background = in_background;
         let wal = fixture.generations.current().database().with_extension("sqlite-wal");
         let wal_frames_after_maintenance = |fixture: &mut Fixture| {
-            for _ in 0..4 {
+            for _ in 0..5 {
                 fixture.applier().database_mut().checkpoints.wait_for_backfill();
                 fixture.applier().advance_checkpoint().unwrap();
             }
