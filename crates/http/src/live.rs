@@ -464,6 +464,10 @@ impl LiveQueryRunner {
                 _ => {}
             }
         }
+        // A query that opens no table depends on something that is not captured, e.g. `PRAGMA user_version`.
+        if pages.is_empty() {
+            return None;
+        }
         let mut tables = BTreeSet::new();
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;
@@ -629,7 +633,7 @@ impl RowSink for ResultLineEncoder {
             ResultEnd::Complete => self.out.push(END_TAG),
             ResultEnd::Failed(error) => {
                 self.out.push(FAILED_TAG);
-                self.out.extend_from_slice(error.replace('\n', " ").as_bytes());
+                self.out.extend_from_slice(error.message.replace('\n', " ").as_bytes());
             }
         }
         self.out.push(b'\n');

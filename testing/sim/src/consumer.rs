@@ -158,7 +158,7 @@ impl FeedConsumer {
         };
         match reply.outcomes.first().and_then(|outcome| outcome.kind.as_ref()) {
             Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within step budget"),
-            Some(OutcomeKind::Error(text)) if text == "execute timeout" => {
+            Some(OutcomeKind::Error(error)) if error.message == "execute timeout" => {
                 self.world.counts.add("deletes exceeding step budget")
             }
             _ => {}
@@ -261,7 +261,9 @@ impl Mirror {
 
     fn apply_change(&mut self, group: &ChangeGroup, change: &Change) -> Result<(), String> {
         let table = group.tables.get(change.table as usize);
-        let Some(table) = table.filter(|table| MIRRORED_TABLES.contains(&table.name.as_str())) else {
+        let Some(table) =
+            table.filter(|table| change.kind().is_row() && MIRRORED_TABLES.contains(&table.name.as_str()))
+        else {
             return Ok(());
         };
         let row = |cells: &[Cell]| {

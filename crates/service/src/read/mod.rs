@@ -33,6 +33,7 @@ use std::time::{Duration, Instant};
 
 use auth::Permission;
 use bytes::Bytes;
+use command::error::{SQLITE_NOMEM, SqlError};
 use command::request::{ReadLevel, Statement};
 use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
@@ -136,7 +137,7 @@ fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_
             let cancel = QueryCancelToken::new();
             if let Err(error) = run_query(&backend.node, &query.statements, &query.options, &mut sink, &cancel) {
                 // The error is the last thing that is passed to the sink, so ignore whether the sink requests a stop.
-                let _ = sink.end(ResultEnd::Failed(error.to_string()), Duration::ZERO);
+                let _ = sink.end(ResultEnd::Failed(SqlError::new(error.to_string())), Duration::ZERO);
             }
             !sink.is_full
         }
@@ -438,8 +439,12 @@ impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.encoder
-            .end(self.memory_error.take().map_or(end, ResultEnd::Failed), elapsed)
+        self.encoder.end(
+            self.memory_error.take().map_or(end, |message| {
+                ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, message))
+            }),
+            elapsed,
+        )
     }
 }
 
@@ -680,9 +685,7 @@ impl Service {
         let sql = sql.to_owned();
         let described = tokio::task::spawn_blocking(move || {
             let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
-            reader
-                .describe(&sql)
-                .map_err(|error| Error::new(FailureKind::Rejected, error.message))
+            reader.describe(&sql).map_err(Error::from)
         });
         described.await.map_err(|_| thread_exited_error())?
     }
