@@ -11,7 +11,8 @@
 //!  each table, by name:   its schema, then INSERT INTO "name" VALUES(…); for each row, in key order
 //!     a virtual table:    a row inserted into sqlite_schema under PRAGMA writable_schema=ON, as in SQLite's shell;
 //!                         its module must not run yet, because its shadow tables are restored afterward
-//!     sqlite_sequence:    DELETE, then its rows; placed after the AUTOINCREMENT tables, which create it
+//!     sqlite_sequence:    DELETE, then its rows; placed after the AUTOINCREMENT tables, which create it;
+//!                         a dump of selected tables replaces only the rows of those tables
 //!     sqlite_stat1:       ANALYZE "sqlite_master", then its rows
 //!  indexes, triggers and views, in creation order; only for the requested tables and views
 //!  COMMIT;
@@ -21,6 +22,7 @@
 //! * A dump never contains Quorlite's internal tables, or any SQLite-internal table not listed above.
 //! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, and invalid UTF-8 cannot
 //!   appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`.
+//! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::io::{self, Read};
 use std::ops::ControlFlow;
@@ -48,6 +50,8 @@ const CHUNK_BYTES: usize = 64 * 1024;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
+const LINE_BREAK_ESCAPES: [(u8, &str); 2] = [(b'\r', r"\r"), (b'\n', r"\n")];
+
 const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
 
 /// Query for the insertable columns, which excludes generated columns and the hidden columns of virtual tables.
@@ -62,6 +66,10 @@ const SELECT_TABLES_AND_VIEWS: &str =
     "SELECT name, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND sql IS NOT NULL ORDER BY name";
 
 const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
+
+const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
+
+const SELECT_SEQUENCE: &str = "SELECT name, seq FROM sqlite_sequence";
 
 /// Query that formats a floating-point value exactly as SQLite does.
 const SELECT_QUOTED_VALUE: &str = "SELECT quote(?1)";
@@ -136,6 +144,9 @@ impl Dump {
             writer.push(b";\n")?;
             self.write_rows(&table, writer)?;
         }
+        if !self.is_requested(b"sqlite_sequence") {
+            self.write_requested_sequences(writer)?;
+        }
         self.for_each_row(SELECT_OTHER_OBJECTS, None, |cells| {
             if let [CellRef::Text(table), CellRef::Text(sql)] = cells
                 && self.is_requested(table)
@@ -150,6 +161,23 @@ impl Dump {
         }
         writer.push(b"COMMIT;\n")?;
         writer.flush()
+    }
+
+    /// Writes the AUTOINCREMENT counters of the requested tables. Without its counter, a restored table would reuse the
+    /// IDs of deleted rows.
+    fn write_requested_sequences(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
+        self.for_each_row(SELECT_HAS_SEQUENCE, None, |_| {
+            self.for_each_row(SELECT_SEQUENCE, None, |cells| match cells {
+                [CellRef::Text(name), CellRef::Integer(counter)] if self.is_requested(name) => {
+                    writer.push(b"DELETE FROM \"sqlite_sequence\" WHERE name=")?;
+                    writer.write_text(name)?;
+                    writer.push(b";\nINSERT INTO \"sqlite_sequence\" VALUES(")?;
+                    writer.write_text(name)?;
+                    writer.push(format!(",{counter});\n").as_bytes())
+                }
+                _ => Ok(()),
+            })
+        })
     }
 
     /// Checks that all requested tables exist. Otherwise a mistyped name would silently produce an incomplete dump.
@@ -325,11 +353,11 @@ impl DumpWriter<'_> {
     /// TABLE, this does not create the shadow tables, which the dump restores separately.
     fn write_virtual_table(&mut self, table: &Table) -> Result<(), DumpError> {
         self.push(b"INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table',")?;
-        self.write_string_literal(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes(), &[])?;
         self.push(b",")?;
-        self.write_string_literal(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes(), &[])?;
         self.push(b",0,")?;
-        self.write_string_literal(&table.sql)?;
+        self.write_string_literal(&table.sql, &[])?;
         self.push(b");\n")
     }
 
@@ -357,26 +385,42 @@ impl DumpWriter<'_> {
                     _ => Ok(()),
                 }
             }
-            CellRef::Text(text) if text.contains(&0) || str::from_utf8(text).is_err() => {
-                self.push(b"CAST(")?;
-                self.write_blob_literal(text)?;
-                self.push(b" AS TEXT)")
-            }
-            CellRef::Text(text) => self.write_string_literal(text),
+            CellRef::Text(text) => self.write_text(text),
             CellRef::Blob(bytes) => self.write_blob_literal(bytes),
         }
     }
 
-    /// Writes a string literal.
-    fn write_string_literal(&mut self, text: &[u8]) -> Result<(), DumpError> {
+    /// Writes an expression for `text` on a single line, e.g. `replace('a\nb','\n',char(10))`.
+    fn write_text(&mut self, text: &[u8]) -> Result<(), DumpError> {
+        let line_breaks = LINE_BREAK_ESCAPES.iter().filter(|(byte, _)| text.contains(byte));
+        // replace() cannot distinguish an escape sequence from the same two characters in the original text.
+        let is_escapable = |text: &str| line_breaks.clone().all(|(_, escape)| !text.contains(escape));
+        if text.contains(&0) || !str::from_utf8(text).is_ok_and(is_escapable) {
+            self.push(b"CAST(")?;
+            self.write_blob_literal(text)?;
+            return self.push(b" AS TEXT)");
+        }
+        line_breaks.clone().try_for_each(|_| self.push(b"replace("))?;
+        self.write_string_literal(text, &LINE_BREAK_ESCAPES)?;
+        for (byte, escape) in line_breaks {
+            self.push(format!(",'{escape}',char({byte}))").as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// Writes a string literal, and replaces each byte in `escapes` with its escape sequence.
+    fn write_string_literal(&mut self, text: &[u8], escapes: &[(u8, &str)]) -> Result<(), DumpError> {
         self.push(b"'")?;
-        for (position, part) in text.split(|byte| *byte == b'\'').enumerate() {
-            if position > 0 {
-                self.push(b"''")?;
+        for chunk in text.chunks(CHUNK_BYTES / 2) {
+            for &byte in chunk {
+                match escapes.iter().find(|(escaped, _)| *escaped == byte) {
+                    Some((_, escape)) => self.buffer.extend_from_slice(escape.as_bytes()),
+                    None if byte == b'\'' => self.buffer.extend_from_slice(b"''"),
+                    None => self.buffer.push(byte),
+                }
             }
-            for chunk in part.chunks(CHUNK_BYTES) {
-                self.push(chunk)?;
-            }
+            // An empty push flushes the buffer if it is full.
+            self.push(b"")?;
         }
         self.push(b"'")
     }

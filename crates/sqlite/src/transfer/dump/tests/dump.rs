@@ -182,6 +182,36 @@ fn sqlite_sequence_is_dumped_after_autoincrement_tables() {
 }
 
 #[test]
+fn restoring_one_table_keeps_its_autoincrement_counter() {
+    let fixture = Fixture::new(
+        "CREATE TABLE users(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO users VALUES(1), (41);
+         DELETE FROM users WHERE id = 41;
+         CREATE TABLE others(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO others VALUES(99);",
+    );
+    let restored = Connection::open_in_memory().unwrap();
+    let setup = "CREATE TABLE others(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO others VALUES(7);";
+    restored.execute_batch(setup).unwrap();
+    restored.execute_batch(&fixture.dump(&["USERS"])).unwrap();
+    assert_eq!(
+        query_rows(&restored, "SELECT seq FROM sqlite_sequence ORDER BY name"),
+        [[Value::Integer(7)], [Value::Integer(41)]]
+    );
+}
+
+#[test]
+fn line_breaks_are_escaped() {
+    let fixture = Fixture::new("CREATE TABLE t(a)");
+    let texts = ["a\r\nb", "\n", "it's\r", "\\\n", "\\\rn", "\\n\n", "\\r\n", "\\r\\n\r\n", "\\n"];
+    for text in texts {
+        fixture.writer.execute("INSERT INTO t VALUES(?)", [text]).unwrap();
+    }
+    let dump = fixture.dump(&[]);
+    assert!(dump.contains(r"VALUES(replace(replace('a\r\nb','\r',char(13)),'\n',char(10)));"));
+    assert!(!dump.contains('\r') && dump.lines().count() == texts.len() + 4, "{dump}");
+    assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT * FROM t");
+}
+
+#[test]
 fn unusual_schemas_and_values_round_trip() {
     let fixture = Fixture::new(
         "CREATE TABLE \"odd \"\"name\"(\"a \"\"b\", 'c''d', e AS (1) VIRTUAL, f AS (2) STORED);
