@@ -28,6 +28,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -71,6 +72,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -105,6 +107,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -250,6 +253,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/raft_index"
@@ -1053,6 +1057,7 @@ components:
     associative: { name: associative, in: query, allowEmptyValue: true, description: Return rows as objects. Enabled when present., schema: { type: boolean } }
     blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: Return BLOBs as arrays of bytes instead of Base64. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
+    stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }

@@ -332,14 +332,16 @@ impl Params {
 
     /// Returns the requested response format.
     pub fn style(&self) -> ResponseStyle {
+        let stored_values = self.has_flag("stored_values");
         ResponseStyle {
             pretty: self.has_flag("pretty"),
             timings: self.has_flag("timings"),
             associative: self.has_flag("associative"),
-            blob_array: self.has_flag("blob_array"),
+            blob_array: stored_values || self.has_flag("blob_array"),
             qualify_columns: self.has_flag("qualify_columns"),
             raft_index: self.has_flag("raft_index"),
-            stored_dates: self.has_flag("stored_dates"),
+            stored_dates: stored_values || self.has_flag("stored_dates"),
+            stored_values,
         }
     }
 

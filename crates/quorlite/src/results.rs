@@ -299,6 +299,7 @@ impl<'a> CellValue<'a> {
     }
 }
 
-fn to_hex(bytes: &[u8]) -> String {
+/// Encodes `bytes` as uppercase hexadecimal digits.
+pub fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02X}")).collect()
 }

@@ -30,7 +30,7 @@ use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::read::{CHUNK_BYTES, ENCODER_BYTES_PER_COLUMN_BYTE};
 use service::{EncodeError, MemoryReservation, ResultEncoder};
 
-use crate::json::writer::{self, JsonWriter, Mark, Pretty, TimeOutOfRange, push_string};
+use crate::json::writer::{self, JsonWriter, Mark, Pretty, push_string};
 
 #[cfg(test)]
 mod tests;
@@ -55,6 +55,8 @@ pub struct ResponseStyle {
     pub raft_index: bool,
     /// Return dates as stored, instead of converting them to rqlite's format.
     pub stored_dates: bool,
+    /// Encode every value according to its storage class alone, so that the client can reproduce it exactly.
+    pub stored_values: bool,
 }
 
 /// Determines the JSON shape of the `results` element for a statement that could not be prepared.
@@ -354,14 +356,14 @@ impl ResultsWriter {
             for at in column_order(columns) {
                 let column = &columns[*at];
                 self.json.encoded_key(&column.key);
-                write_cell(&mut self.json, column, cells[*at], self.style.blob_array)?;
+                write_cell(&mut self.json, column, cells[*at], self.style)?;
             }
             self.json.end_object();
             return Ok(());
         }
         self.json.begin_array();
         for (column, cell) in columns.iter().zip(cells) {
-            write_cell(&mut self.json, column, *cell, self.style.blob_array)?;
+            write_cell(&mut self.json, column, *cell, self.style)?;
         }
         self.json.end_array();
         Ok(())
@@ -426,9 +428,9 @@ impl ResultsWriter {
                 element.has_rows = true;
                 ControlFlow::Continue(())
             }
-            Err(CellError::Time(out_of_range)) => {
+            Err(CellError::Statement(message)) => {
                 self.json.rewind(mark);
-                element.error = Some(out_of_range.to_string());
+                element.error = Some(message);
                 ControlFlow::Continue(())
             }
             Err(CellError::Number(value)) => {
@@ -445,7 +447,7 @@ impl RowSink for ResultsWriter {
         let mark = Some(self.json.mark());
         self.json.begin_object();
         self.element = Some(Element {
-            columns: Column::from_columns(columns, self.style.stored_dates),
+            columns: Column::from_columns(columns, self.style),
             mark,
             has_rows: false,
             error: None,
@@ -579,8 +581,8 @@ impl ResultEncoder for JsonRowEncoder {
 /// The reason why a value cannot be encoded.
 #[derive(Debug)]
 enum CellError {
-    /// A timestamp is out of range. Only the statement that returned the timestamp fails.
-    Time(TimeOutOfRange),
+    /// Only the statement that returned the value fails, with this message.
+    Statement(String),
     /// A number is not finite, which fails the whole response. The string is `+Inf`, `-Inf` or `NaN`, for the error
     /// message.
     Number(&'static str),
@@ -588,20 +590,33 @@ enum CellError {
 
 /// Writes one value according to its storage class and its column's declared type. After an error, the writer may
 /// contain partial output.
-fn write_cell(json: &mut JsonWriter, column: &Column, cell: CellRef<'_>, blob_array: bool) -> Result<(), CellError> {
+fn write_cell(
+    json: &mut JsonWriter,
+    column: &Column,
+    cell: CellRef<'_>,
+    style: ResponseStyle,
+) -> Result<(), CellError> {
     match cell {
         CellRef::Null => json.null(),
         CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
         CellRef::Integer(value) if column.is_time => {
-            json.string(writer::format_integer_timestamp(value).map_err(CellError::Time)?);
+            let formatted = writer::format_integer_timestamp(value);
+            json.string(formatted.map_err(|error| CellError::Statement(error.to_string()))?);
         }
         CellRef::Integer(value) => json.integer(value),
+        CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
         CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
         CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
+        CellRef::Text(text) if style.stored_values && str::from_utf8(text).is_err() => {
+            return Err(CellError::Statement(format!(
+                "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
+                column.name
+            )));
+        }
         CellRef::Text(text) if column.is_time => json.string(writer::format_text_timestamp(text)),
         CellRef::Text(text) => json.string(text),
         CellRef::Blob(bytes) if column.is_text => json.string(bytes),
-        CellRef::Blob(bytes) if blob_array => {
+        CellRef::Blob(bytes) if style.blob_array => {
             json.begin_array();
             bytes.iter().for_each(|byte| json.integer(*byte));
             json.end_array();
@@ -609,6 +624,18 @@ fn write_cell(json: &mut JsonWriter, column: &Column, cell: CellRef<'_>, blob_ar
         CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
     }
     Ok(())
+}
+
+/// Appends a REAL in a form that cannot be mistaken for an INTEGER. Infinity is written as in SQLite's `quote()`.
+fn push_stored_real(out: &mut Vec<u8>, value: f64) {
+    if !value.is_finite() {
+        return out.extend_from_slice(if value < 0.0 { b"-9.0e+999" } else { b"9.0e+999" });
+    }
+    let start = out.len();
+    writer::push_float(out, value);
+    if !out[start..].iter().any(|byte| b".e".contains(byte)) {
+        out.extend_from_slice(b".0");
+    }
 }
 
 fn non_finite_name(value: f64) -> &'static str {
@@ -640,9 +667,8 @@ struct Column {
 }
 
 impl Column {
-    /// Builds the columns of a result. If `stored_dates` is true, dates are returned as stored instead of being
-    /// converted to RFC 3339.
-    fn from_columns(columns: &Columns, stored_dates: bool) -> Vec<Self> {
+    /// Builds the columns of a result, without the conversions that `style` disables.
+    fn from_columns(columns: &Columns, style: ResponseStyle) -> Vec<Self> {
         let mut all: Vec<Self> = columns
             .names
             .iter()
@@ -651,7 +677,9 @@ impl Column {
                 let table = columns.tables.get(at).map_or("", String::as_str);
                 let declared = columns.types.get(at).map_or("", String::as_str);
                 let mut column = Self::new(name, table, declared);
-                column.is_time &= !stored_dates;
+                column.is_time &= !style.stored_dates;
+                column.is_boolean &= !style.stored_values;
+                column.is_text &= !style.stored_values;
                 column
             })
             .collect();

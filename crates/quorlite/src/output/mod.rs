@@ -1,14 +1,16 @@
 //! Streaming renderers for each [`OutputMode`], and the pager. The CSV, JSON, line and SQL renderers are in this file,
-//! and the table renderer is in [`table`].
+//! and the table renderer is in [`table`]. [`export`] defines how `.export` preserves values in CSV and JSON.
 
+pub mod export;
 pub mod table;
 
+use std::borrow::Cow;
 use std::io::{self, Write};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::output::table::{BorderStyle, display_width, push_padded};
-use crate::results::{CellValue, ResultSummary};
+use crate::results::{CellValue, ResultSummary, to_hex};
 use crate::syntax;
 
 #[cfg(test)]
@@ -83,9 +85,8 @@ impl OutputMode {
         }
     }
 
-    /// Returns whether the mode formats BLOB and TEXT values differently. If so, BLOBs must be requested as byte
-    /// arrays, because a Base64-encoded BLOB looks like TEXT.
-    pub fn distinguishes_blobs(&self) -> bool {
+    /// Returns whether the mode writes SQL literals, for which values must be requested as they are stored.
+    pub fn writes_sql(&self) -> bool {
         matches!(self, OutputMode::Insert(_) | OutputMode::Quote)
     }
 
@@ -98,8 +99,8 @@ impl OutputMode {
             OutputMode::Markdown => table::new(BorderStyle::Markdown, None, false),
             OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "NULL")),
             OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t', "NULL")),
-            OutputMode::Json => Box::new(JsonArrayRenderer::default()),
-            OutputMode::Jsonl => Box::new(JsonLinesRenderer::default()),
+            OutputMode::Json => Box::new(JsonArrayRenderer::new(|cell| cell.to_json())),
+            OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(|cell| cell.to_json())),
             OutputMode::Line => Box::new(LineRenderer::default()),
             OutputMode::Insert(table) => Box::new(SqlLiteralRenderer::for_insert_mode(table)),
             OutputMode::Quote => Box::new(SqlLiteralRenderer::for_quote_mode()),
@@ -107,8 +108,8 @@ impl OutputMode {
     }
 }
 
-/// Returns a renderer for output that is written to a file. In CSV and TSV, NULL is written as an empty cell, which the
-/// `.import` command reads back as NULL.
+/// Returns a renderer for standard output that is likely to be saved to a file. In CSV and TSV, NULL is written as an
+/// empty cell, which the `.import` command reads back as NULL.
 pub fn create_file_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
     match mode {
         OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "")),
@@ -156,11 +157,11 @@ impl DelimitedRenderer {
     }
 
     fn push_cell(&mut self, text: &str) {
-        let needs_quotes = text.starts_with(' ')
-            || text
-                .bytes()
-                .any(|byte| byte == self.separator || matches!(byte, b'"' | b'\n' | b'\r'));
-        if needs_quotes {
+        self.push_field(text, export::has_special_characters(text, self.separator));
+    }
+
+    fn push_field(&mut self, text: &str, is_quoted: bool) {
+        if is_quoted {
             self.line.push(b'"');
             self.line.extend_from_slice(text.replace('"', "\"\"").as_bytes());
             self.line.push(b'"');
@@ -207,6 +208,9 @@ impl Renderer for DelimitedRenderer {
 /// The column names encoded as JSON strings, each paired with the index of its column.
 type JsonKeys = Vec<(String, usize)>;
 
+/// Encodes a value as JSON.
+type JsonEncoder = for<'c> fn(&'c CellValue<'_>) -> Cow<'c, str>;
+
 fn json_keys(summary: &ResultSummary) -> JsonKeys {
     let names = summary.columns.iter().enumerate();
     names
@@ -216,10 +220,20 @@ fn json_keys(summary: &ResultSummary) -> JsonKeys {
 
 /// Writes a JSON array of objects, indented by two spaces, with sorted keys. If several columns have the same name,
 /// only the value of the last one is written.
-#[derive(Default)]
 struct JsonArrayRenderer {
+    encode: JsonEncoder,
     keys: JsonKeys,
     has_rows: bool,
+}
+
+impl JsonArrayRenderer {
+    fn new(encode: JsonEncoder) -> JsonArrayRenderer {
+        JsonArrayRenderer {
+            encode,
+            keys: Vec::new(),
+            has_rows: false,
+        }
+    }
 }
 
 impl Renderer for JsonArrayRenderer {
@@ -235,7 +249,7 @@ impl Renderer for JsonArrayRenderer {
         self.has_rows = true;
         for (at, (name, cell)) in self.keys.iter().enumerate() {
             let comma = if at == 0 { "" } else { "," };
-            write!(out, "{comma}\n    {name}: {}", cells[*cell].to_json())?;
+            write!(out, "{comma}\n    {name}: {}", (self.encode)(&cells[*cell]))?;
         }
         write!(out, "\n  }}")
     }
@@ -246,9 +260,18 @@ impl Renderer for JsonArrayRenderer {
 }
 
 /// Writes one JSON object per line, with keys in column order.
-#[derive(Default)]
 struct JsonLinesRenderer {
+    encode: JsonEncoder,
     keys: JsonKeys,
+}
+
+impl JsonLinesRenderer {
+    fn new(encode: JsonEncoder) -> JsonLinesRenderer {
+        JsonLinesRenderer {
+            encode,
+            keys: Vec::new(),
+        }
+    }
 }
 
 impl Renderer for JsonLinesRenderer {
@@ -260,7 +283,7 @@ impl Renderer for JsonLinesRenderer {
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         for (at, (name, cell)) in self.keys.iter().enumerate() {
             let before = if at == 0 { "{" } else { "," };
-            write!(out, "{before}{name}:{}", cells[*cell].to_json())?;
+            write!(out, "{before}{name}:{}", (self.encode)(&cells[*cell]))?;
         }
         writeln!(out, "}}")
     }
@@ -341,7 +364,14 @@ impl Renderer for SqlLiteralRenderer {
     }
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
-        let cells: Vec<_> = cells.iter().map(CellValue::to_sql).collect();
+        let literals = cells.iter().map(|cell| match cell {
+            // The sqlite3 shell would read CR LF back as LF.
+            CellValue::Text(text) if text.contains(['\r', '\0']) => {
+                format!("CAST(X'{}' AS TEXT)", to_hex(text.as_bytes())).into()
+            }
+            cell => cell.to_sql(),
+        });
+        let cells: Vec<_> = literals.collect();
         writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
     }
 

@@ -163,8 +163,11 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     if session.settings.timer {
         path.push_str("&timings");
     }
-    if session.settings.blobarray || session.settings.mode.distinguishes_blobs() {
+    if session.settings.blobarray || session.settings.mode.writes_sql() {
         path.push_str("&blob_array");
+    }
+    if session.settings.mode.writes_sql() {
+        path.push_str("&stored_values");
     }
     path
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
-use crate::output::{OutputMode, Renderer, create_file_renderer};
+use crate::output::{OutputMode, Renderer, export};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::commands::{parse_path, require_argument, split_first_word, write_atomically};
 use crate::shell::script::{self, LineReader};
@@ -205,8 +205,9 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     };
     let mode = export_mode_for_path(path, if is_table { what } else { "tab" })?;
     let mut url = format!("db/query?{}", session.query_parameters());
-    if mode.distinguishes_blobs() {
-        url.push_str("&blob_array");
+    if mode != OutputMode::Markdown {
+        // An rqlite server ignores `stored_values`, but supports `blob_array`.
+        url.push_str("&stored_values&blob_array");
     }
     let request = OutgoingRequest::post(&url, make_json_body(&[&query]))
         .with_timeout(RequestTimeout::None)
@@ -217,7 +218,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let rows = write_atomically(Path::new(path), |temp_path| {
         let mut writer = ExportWriter {
             out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
-            renderer: create_file_renderer(&mode),
+            renderer: export::create_renderer(&mode),
             counter: &counter,
             rows: 0,
             error: None,

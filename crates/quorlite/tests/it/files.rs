@@ -55,6 +55,63 @@ fn import_and_export_round_trip() {
 }
 
 #[test]
+fn every_format_preserves_values_and_storage_classes() {
+    let node = Node::start();
+    let rows = r#"(NULL), (''), (x''), (x'00ff'), (x'616263'), (1), (-1), (0), (9223372036854775807), (1.0), (-0.5),
+        (1e20), (1e21), (1e-7), (9e999), (0.30000000000000004), ('1'), ('1.0'), ('007'), ('1e5'), ('true'), ('NA'),
+        ('NULL'), ('\N'), ('\x00'), ('9.0e+999'), (' a'), ('é"'''), ('[1]'), ('{"$blob":"00"}'), ('2026-03-01'),
+        ('a,b;c' || char(9)), ('a' || char(13, 10) || 'b'), ('a' || char(0) || 'b')"#;
+    let tables = [
+        (
+            "wide",
+            "a, b BOOLEAN, c DATE, d TEXT, e REAL, f BLOB",
+            "x, x, x, x, x, x",
+        ),
+        ("narrow", "a", "x"),
+    ];
+    for (table, definition, columns) in tables {
+        node.execute(&format!(
+            "CREATE TABLE {table}({definition}); \
+             WITH v(x) AS (VALUES {rows}) INSERT INTO {table} SELECT {columns} FROM v"
+        ));
+        let dump = || {
+            let path = node.path("dump.sql");
+            assert_eq!(run_shell(&node, &format!(".dump {path} {table}")).0, 0);
+            std::fs::read_to_string(path).unwrap()
+        };
+        let expected = dump();
+        for format in ["csv", "tsv", "json", "jsonl", "sql"] {
+            let file = node.path(&format!("rows.{format}"));
+            let load = match format {
+                "sql" => format!(".read {file}"),
+                _ => format!(".import {file} {table}"),
+            };
+            for line in [format!(".export {file} {table}"), format!("DELETE FROM {table}"), load] {
+                let (code, printed) = run_shell(&node, &line);
+                assert_eq!(code, 0, "{line}: {printed}");
+            }
+            assert_eq!(dump(), expected, "{format}");
+            assert!(format != "sql" || !std::fs::read(&file).unwrap().contains(&b'\r'));
+        }
+    }
+}
+
+#[test]
+fn export_and_import_reject_text_that_is_not_utf8() {
+    let node = Node::start();
+    for (name, content) in [
+        ("a.csv", &b"a\nM\xfcller\n"[..]),
+        ("a.json", b"[{\"a\":\"M\xfcller\"}]"),
+    ] {
+        let file = node.write_file(name, content);
+        assert_eq!(run_shell(&node, &format!(".import {file} t")).0, 1, "{name}");
+        let (code, printed) = run_shell(&node, &format!(".export {file} SELECT CAST(x'4dfc' AS TEXT) AS a"));
+        let message = "column a contains text that is not valid UTF-8";
+        assert_eq!((code, printed.contains(message)), (1, true), "{printed}");
+    }
+}
+
+#[test]
 fn a_bad_line_is_reported_and_rolls_back_the_import() {
     let node = Node::start();
     node.execute("CREATE TABLE pets(id INTEGER PRIMARY KEY, name TEXT)");

@@ -18,6 +18,7 @@ const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     qualify_columns: false,
     raft_index: false,
     stored_dates: false,
+    stored_values: false,
 };
 
 const ASSOCIATIVE_STYLE: ResponseStyle = ResponseStyle {

@@ -17,10 +17,11 @@ use std::time::Instant;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::Session;
 use crate::shell::commands::{require_argument, split_first_word};
-use crate::shell::import::source::{ImportFile, RowReader};
+use crate::shell::import::source::{Field, ImportFile, RowReader};
 use crate::shell::statement::{REQUEST_BYTES_MAX, make_json_body, query_rows};
 use crate::syntax;
 
@@ -140,7 +141,16 @@ impl Import<'_> {
     /// into the existing table.
     fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
-        let result = self.fill_staging_table(session, &name).and_then(|()| {
+        let create = match is_new {
+            true => self.plan.create_table_sql(&name),
+            // Columns without types pass the values on to the existing table unchanged.
+            false => format!(
+                "CREATE TABLE {}({})",
+                syntax::quote_identifier(&name),
+                self.plan.column_list()
+            ),
+        };
+        let result = self.fill_staging_table(session, &name, create).and_then(|()| {
             let (from, to) = (syntax::quote_identifier(&name), syntax::quote_identifier(table));
             if is_new {
                 return run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
@@ -161,12 +171,12 @@ impl Import<'_> {
         result
     }
 
-    fn fill_staging_table(&self, session: &Session, name: &str) -> Result<(), ClientError> {
+    fn fill_staging_table(&self, session: &Session, name: &str, create: String) -> Result<(), ClientError> {
         let mut rows = self.source.open()?;
         let mut target = TargetTable {
             name,
             plan: self.plan,
-            create: Some(self.plan.create_table_sql(name)),
+            create: Some(create),
         };
         let mut done = 0;
         while done < self.plan.rows {
@@ -345,7 +355,7 @@ impl InsertBuilder {
         }
     }
 
-    fn add_row(&mut self, plan: &ImportPlan, cells: &[CellValue<'_>]) {
+    fn add_row(&mut self, plan: &ImportPlan, cells: &[Field<'_>]) {
         self.text
             .push_str(if self.text.is_empty() { &self.insert } else { ",(" });
         for (at, column) in plan.columns.iter().enumerate() {
@@ -354,11 +364,16 @@ impl InsertBuilder {
             }
             // A row from a JSON Lines file has cells only for the columns that had been seen when the row was read. The
             // remaining columns are NULL.
-            match cells.get(at).unwrap_or(&CellValue::Null) {
-                CellValue::Text(text) if plan.is_null(column, text) => self.text.push_str("NULL"),
-                CellValue::Text(text) if !column.is_text() => self.text.push_str(text),
-                CellValue::Number(text) if column.is_text() => self.text.push_str(&syntax::quote_literal(text)),
-                cell => self.text.push_str(&cell.to_sql()),
+            match cells.get(at).unwrap_or(&Field::Typed(CellValue::Null)) {
+                field if plan.is_null(column, field) => self.text.push_str("NULL"),
+                Field::Untyped(text) if column.is_number(text, text_round_trips) => self.text.push_str(text),
+                Field::Typed(CellValue::Number(text)) if column.is_number(text, value_round_trips) => {
+                    self.text.push_str(text);
+                }
+                Field::Untyped(text) | Field::Typed(CellValue::Number(text)) => {
+                    self.text.push_str(&syntax::quote_literal(text));
+                }
+                Field::Typed(cell) => self.text.push_str(&cell.to_sql()),
             }
         }
         self.text.push(')');
@@ -382,9 +397,6 @@ fn push_json_string(text: &str, json: &mut Vec<u8>) {
     debug_assert!(quoted.is_ok(), "writing a string to memory cannot fail");
 }
 
-/// Common placeholders for a missing number.
-const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan", "\\N"];
-
 /// Maximum number of cells per INSERT statement. Larger statements do not make the import any faster.
 const CELLS_PER_INSERT_MAX: usize = 2_000;
 
@@ -399,6 +411,7 @@ enum ColumnType {
     Integer,
     Real,
     Text,
+    Blob,
 }
 
 /// The inferred properties of a column in the file.
@@ -406,8 +419,8 @@ enum ColumnType {
 struct Column {
     name: String,
     kind: ColumnType,
-    /// Whether any cell is one of [`MISSING_VALUE_MARKERS`].
-    has_missing_marker: bool,
+    /// Whether the column exists and does not have TEXT affinity, so that it can store numbers next to other values.
+    accepts_numbers: bool,
     /// The first number that would be altered if SQLite stored it as a number, e.g. `9.50` in a CSV file, which reads
     /// back as `9.5`. A column that contains such a number is stored as TEXT.
     first_inexact_number: Option<String>,
@@ -420,33 +433,31 @@ impl Column {
         Column {
             name: name.to_owned(),
             kind: ColumnType::Empty,
-            has_missing_marker: false,
+            accepts_numbers: false,
             first_inexact_number: None,
             first_long_integer: None,
         }
     }
 
-    fn observe_cell(&mut self, cell: &CellValue<'_>) {
+    fn observe_cell(&mut self, cell: &Field<'_>) {
         let (kind, text, is_exact) = match cell {
-            CellValue::Null => return,
-            CellValue::Text(text) if is_missing_marker(text) => {
-                self.has_missing_marker = true;
-                return;
-            }
+            Field::Typed(CellValue::Null) => return,
+            Field::Untyped(text) if is_missing_marker(text) => return,
             // The JSON syntax already identifies this cell as a number, so only its value must be preserved, not its
             // formatting.
-            CellValue::Number(text) => (
+            Field::Typed(CellValue::Number(text)) => (
                 numeric_type(text).unwrap_or(ColumnType::Real),
                 *text,
                 value_round_trips(text),
             ),
-            CellValue::Text(text) => (
+            Field::Untyped(text) => (
                 numeric_type(text).unwrap_or(ColumnType::Text),
-                text.as_ref(),
+                *text,
                 text_round_trips(text),
             ),
-            CellValue::Bool(_) => (ColumnType::Integer, "", true),
-            CellValue::Blob(_) => (ColumnType::Text, "", true),
+            Field::Typed(CellValue::Bool(_)) => (ColumnType::Integer, "", true),
+            Field::Typed(CellValue::Text(_)) => (ColumnType::Text, "", true),
+            Field::Typed(CellValue::Blob(_)) => (ColumnType::Blob, "", true),
         };
         self.kind = self.kind.max(kind);
         let is_number = matches!(kind, ColumnType::Integer | ColumnType::Real);
@@ -468,6 +479,16 @@ impl Column {
         matches!(self.kind, ColumnType::Text | ColumnType::Empty) || self.example_of_altered_number().is_some()
     }
 
+    /// Returns whether `text` is inserted as a number. In a column of mixed types, that is the case only if
+    /// `round_trips` confirms that the conversion loses nothing.
+    fn is_number(&self, text: &str, round_trips: fn(&str) -> bool) -> bool {
+        if self.is_text() || self.kind == ColumnType::Blob {
+            let is_number = numeric_type(text).is_some() || INFINITIES.contains(&text);
+            return (self.accepts_numbers || self.kind == ColumnType::Blob) && is_number && round_trips(text);
+        }
+        true
+    }
+
     /// If all cells are numbers, returns an example of a cell that would be altered if it were stored in a numeric
     /// column, e.g. `9.50`.
     fn example_of_altered_number(&self) -> Option<&str> {
@@ -476,7 +497,7 @@ impl Column {
             .as_ref()
             .filter(|_| self.kind == ColumnType::Real);
         let changed = self.first_inexact_number.as_ref().or(long);
-        changed.filter(|_| self.kind != ColumnType::Text).map(String::as_str)
+        changed.filter(|_| self.kind < ColumnType::Text).map(String::as_str)
     }
 
     /// If the column looks numeric but is stored as TEXT, returns a message that explains why.
@@ -495,6 +516,7 @@ impl Column {
         match self.kind {
             _ if self.is_text() => "TEXT",
             ColumnType::Integer => "INTEGER",
+            ColumnType::Blob => "BLOB",
             _ => "REAL",
         }
     }
@@ -507,9 +529,7 @@ impl Column {
     /// Returns whether `text` is a placeholder for a missing value, such as `NA`. Placeholders apply only to numeric
     /// columns. In a text column, `NA` may be real data, e.g. the country code of Namibia.
     fn is_missing_value(&self, text: &str) -> bool {
-        self.has_missing_marker
-            && matches!(self.kind, ColumnType::Integer | ColumnType::Real)
-            && is_missing_marker(text)
+        matches!(self.kind, ColumnType::Integer | ColumnType::Real) && is_missing_marker(text)
     }
 }
 
@@ -526,9 +546,10 @@ struct ImportPlan {
 }
 
 impl ImportPlan {
-    /// Returns whether a cell of `column` that contains `text` is imported as NULL.
-    fn is_null(&self, column: &Column, text: &str) -> bool {
-        self.null.as_deref() == Some(text) || column.is_missing_value(text)
+    /// Returns whether `field` in `column` is a placeholder that is imported as NULL.
+    fn is_null(&self, column: &Column, field: &Field<'_>) -> bool {
+        is_null_marker(field, self.null.as_deref())
+            || matches!(field, Field::Untyped(text) if column.is_missing_value(text))
     }
 
     /// Scans the whole file to infer the column types. `declared` lists the names and types of the existing table's
@@ -545,9 +566,12 @@ impl ImportPlan {
             }
             for (column, cell) in columns.iter_mut().zip(&cells) {
                 // Estimate the cell's size in the request. The extra three bytes are for a comma and two quotes.
-                bytes += cell.to_text("NULL").len() as u64 + 3;
-                let is_null = matches!(cell, CellValue::Text(text) if Some(text.as_ref()) == source.null.as_deref());
-                if !is_null {
+                bytes += 3 + match cell {
+                    Field::Untyped(text) => text.len(),
+                    Field::Typed(CellValue::Blob(bytes)) => 2 * bytes.len() + 1,
+                    Field::Typed(cell) => cell.to_text("NULL").len(),
+                } as u64;
+                if !is_null_marker(cell, source.null.as_deref()) {
                     column.observe_cell(cell);
                 }
             }
@@ -565,6 +589,7 @@ impl ImportPlan {
             if is_text {
                 column.kind = ColumnType::Text;
             }
+            column.accepts_numbers = found.is_some() && !is_text;
             column.name = name;
         }
         if count == 0 {
@@ -617,9 +642,18 @@ impl ImportPlan {
     }
 }
 
+/// Returns whether `field` is the text `null`, which the user has declared to mean NULL.
+fn is_null_marker(field: &Field<'_>, null: Option<&str>) -> bool {
+    match field {
+        Field::Untyped(text) => null == Some(text),
+        Field::Typed(CellValue::Text(text)) => null == Some(text),
+        Field::Typed(_) => false,
+    }
+}
+
 /// Returns whether `text` is one of [`MISSING_VALUE_MARKERS`]. Checking the first byte rules out most cells quickly.
 fn is_missing_marker(text: &str) -> bool {
-    matches!(text.as_bytes().first(), Some(b'N' | b'n' | b'\\')) && MISSING_VALUE_MARKERS.contains(&text)
+    matches!(text.as_bytes().first(), Some(b'N' | b'n')) && MISSING_VALUE_MARKERS.contains(&text)
 }
 
 /// Returns whether `text` is unchanged after SQLite stores it as a number and formats it again.
@@ -648,7 +682,9 @@ fn text_round_trips(text: &str) -> bool {
 /// Returns whether all significant digits of the number `text` are preserved when SQLite stores it as INTEGER or REAL.
 fn value_round_trips(text: &str) -> bool {
     let Ok(number) = text.parse::<f64>() else { return false };
-    text.parse::<i64>().is_ok() || significant_digits(text) == significant_digits(&number.to_string())
+    INFINITIES.contains(&text)
+        || text.parse::<i64>().is_ok()
+        || significant_digits(text) == significant_digits(&number.to_string())
 }
 
 /// Returns the significant digits of a number.

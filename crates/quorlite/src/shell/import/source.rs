@@ -1,4 +1,4 @@
-//! Reads rows from CSV, TSV and JSON Lines files, and detects their format.
+//! Reads rows from CSV, TSV, JSON and JSON Lines files, and detects their format.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -7,25 +7,38 @@ use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use csv::{ErrorKind, StringRecord};
+use serde::Deserialize as _;
 use serde_json::value::RawValue;
 
 use crate::client::ClientError;
+use crate::output::export;
 use crate::results::CellValue;
 
 const READ_BUFFER_BYTES: usize = 256 * 1024;
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// A field of a row.
+#[derive(Debug)]
+pub enum Field<'t> {
+    /// A CSV or TSV field that may be text, a number or a placeholder for a missing value.
+    Untyped(&'t str),
+    /// A value whose type is evident from the file's syntax.
+    Typed(CellValue<'t>),
+}
 
 /// A file to import.
 #[derive(Debug, Clone)]
 pub struct ImportFile {
     path: PathBuf,
-    /// The CSV or TSV dialect, or `None` if the file is JSON Lines.
+    /// The CSV or TSV dialect, or `None` if the file is JSON or JSON Lines.
     dialect: Option<Dialect>,
     /// A string that means NULL in every column.
     pub null: Option<String>,
 }
 
 impl ImportFile {
-    /// Detects the format of the file at `path`. The extensions `.json`, `.jsonl` and `.ndjson` select JSON Lines,
+    /// Detects the format of the file at `path`. The extensions `.json`, `.jsonl` and `.ndjson` select JSON,
     /// `.tsv` selects TSV, and anything else is CSV.
     pub fn new(path: &str, null: Option<&str>) -> Result<ImportFile, ClientError> {
         let path = Path::new(path).to_owned();
@@ -47,15 +60,17 @@ impl ImportFile {
         let file = File::open(&self.path).map_err(ClientError::file(&self.path))?;
         let (reader, line) = match &self.dialect {
             None => {
-                let file = BufReader::with_capacity(READ_BUFFER_BYTES, file);
+                let mut file = BufReader::with_capacity(READ_BUFFER_BYTES, file);
+                let start = file.fill_buf().map_err(ClientError::file(&self.path))?;
                 let text = String::new();
-                (Reader::Lines { file, text }, 0)
+                match start.trim_ascii_start().starts_with(b"[") {
+                    true => (Reader::Array { file, text }, 1),
+                    false => (Reader::Lines { file, text }, 0),
+                }
             }
             Some(dialect) => {
-                let reader = dialect
-                    .open_reader(file, READ_BUFFER_BYTES)
-                    .map_err(ClientError::file(&self.path))?;
-                let reader = Reader::Delimited(Box::new(reader), StringRecord::new());
+                let reader = DelimitedReader::open(*dialect, file, &self.path);
+                let reader = Reader::Delimited(Box::new(reader.map_err(ClientError::file(&self.path))?));
                 (reader, u64::from(dialect.preamble_bytes > 0))
             }
         };
@@ -68,15 +83,90 @@ impl ImportFile {
 }
 
 enum Reader {
-    Delimited(Box<csv::Reader<File>>, StringRecord),
+    Delimited(Box<DelimitedReader>),
     Lines { file: BufReader<File>, text: String },
+    Array { file: BufReader<File>, text: String },
+}
+
+/// Reads CSV or TSV records, and determines which of their fields are quoted.
+struct DelimitedReader {
+    dialect: Dialect,
+    records: csv::Reader<File>,
+    record: StringRecord,
+    /// A second reader of the same file, because the `csv` crate does not report whether a field was quoted.
+    raw: BufReader<File>,
+    /// Number of bytes read from `raw`.
+    raw_offset: u64,
+    /// Whether a quoted field is certainly text. False if the header is quoted needlessly, which shows that the
+    /// exporting program quotes fields of any type.
+    quotes_mean_text: bool,
+}
+
+impl DelimitedReader {
+    /// Opens a reader at the first row after the header. `file` must be the file at `path`.
+    fn open(dialect: Dialect, mut file: File, path: &Path) -> io::Result<DelimitedReader> {
+        let mut raw = BufReader::with_capacity(READ_BUFFER_BYTES, File::open(path)?);
+        file.seek(SeekFrom::Start(dialect.preamble_bytes))?;
+        raw.seek(SeekFrom::Start(dialect.preamble_bytes))?;
+        let mut records = csv::ReaderBuilder::new()
+            .delimiter(dialect.separator)
+            .quoting(dialect.has_quotes)
+            .buffer_capacity(READ_BUFFER_BYTES)
+            .from_reader(file);
+        let header = StringRecord::from_byte_record_lossy(records.byte_headers()?.clone());
+        let mut reader = DelimitedReader {
+            dialect,
+            records,
+            record: StringRecord::new(),
+            raw,
+            raw_offset: 0,
+            quotes_mean_text: false,
+        };
+        let mut names = header.iter().zip(reader.find_quoted_fields()?);
+        reader.quotes_mean_text = dialect.has_quotes
+            && names.all(|(name, is_quoted)| !is_quoted || export::has_special_characters(name, dialect.separator));
+        Ok(reader)
+    }
+
+    /// Returns whether each field of the record that was just read is quoted.
+    fn find_quoted_fields(&mut self) -> io::Result<Vec<bool>> {
+        let end = self.records.position().byte();
+        let mut raw = vec![0; (end - std::mem::replace(&mut self.raw_offset, end)) as usize];
+        self.raw.read_exact(&mut raw)?;
+        let raw = raw.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&raw);
+        let (mut is_quoted, mut is_in_quotes) = (vec![false], false);
+        let mut is_at_start = true;
+        for &byte in raw.iter().skip_while(|byte| b"\r\n".contains(byte)) {
+            if let (b'"', Some(is_field_quoted)) = (byte, is_quoted.last_mut()) {
+                *is_field_quoted |= is_at_start && self.dialect.has_quotes;
+                is_in_quotes ^= *is_field_quoted;
+            }
+            is_at_start = byte == self.dialect.separator && !is_in_quotes;
+            if is_at_start {
+                is_quoted.push(false);
+            }
+        }
+        Ok(is_quoted)
+    }
+
+    /// Returns the fields of the record that was just read.
+    fn fields(&mut self) -> io::Result<Vec<Field<'_>>> {
+        let is_quoted = self.find_quoted_fields()?;
+        let fields = self.record.iter().enumerate().map(|(at, text)| {
+            if self.quotes_mean_text && is_quoted.get(at) == Some(&true) {
+                return Field::Typed(CellValue::Text(Cow::Borrowed(text)));
+            }
+            export::parse_unquoted_field(text).map_or(Field::Untyped(text), Field::Typed)
+        });
+        Ok(fields.collect())
+    }
 }
 
 /// A sequential reader for the rows of a file.
 pub struct RowReader {
     path: PathBuf,
     reader: Reader,
-    /// For JSON Lines, the number of the last line that was read. For CSV and TSV, the number of lines before the
+    /// For JSON, the number of the last line that was read. For CSV and TSV, the number of lines before the
     /// header: 1 if the file starts with a `sep=` line, and 0 otherwise.
     line: u64,
 }
@@ -84,10 +174,10 @@ pub struct RowReader {
 impl RowReader {
     /// Returns the column names from the header, or `None` for JSON Lines, where each row has its own keys.
     pub fn header(&mut self) -> Result<Option<Vec<String>>, ClientError> {
-        let Reader::Delimited(reader, _) = &mut self.reader else {
+        let Reader::Delimited(reader) = &mut self.reader else {
             return Ok(None);
         };
-        let header = reader
+        let header = (reader.records)
             .headers()
             .map_err(|error| csv_error(&self.path, self.line, &error))?;
         Ok(Some(header.iter().map(str::to_owned).collect()))
@@ -100,20 +190,22 @@ impl RowReader {
     ///
     /// Fails if the file cannot be read. For a malformed row, returns [`ClientError::Usage`] with the line number in
     /// its message.
-    pub fn next_row(&mut self, columns: &mut Vec<String>) -> Result<Option<Vec<CellValue<'_>>>, ClientError> {
+    pub fn next_row(&mut self, columns: &mut Vec<String>) -> Result<Option<Vec<Field<'_>>>, ClientError> {
         match &mut self.reader {
-            Reader::Delimited(reader, record) => {
-                if !reader
-                    .read_record(record)
-                    .map_err(|error| csv_error(&self.path, self.line, &error))?
-                {
+            Reader::Delimited(reader) => {
+                let has_record = reader.records.read_record(&mut reader.record);
+                if !has_record.map_err(|error| csv_error(&self.path, self.line, &error))? {
                     return Ok(None);
                 }
-                let cell = |text| match text {
-                    "" => CellValue::Null,
-                    text => CellValue::Text(Cow::Borrowed(text)),
+                reader.fields().map(Some).map_err(ClientError::file(&self.path))
+            }
+            Reader::Array { file, text } => {
+                let row = match read_array_element(file, text, &mut self.line) {
+                    Ok(true) => parse_json_row(text, columns).map(Some),
+                    Ok(false) => Ok(None),
+                    Err(error) => Err(error.to_string()),
                 };
-                Ok(Some(record.iter().map(cell).collect()))
+                row.map_err(|reason| make_line_error(&self.path, self.line, &reason))
             }
             Reader::Lines { file, text } => {
                 text.clear();
@@ -145,23 +237,37 @@ impl RowReader {
     /// Lines, the result is the number of the next unread line, even if that line is blank.
     pub fn next_row_line_number(&mut self) -> u64 {
         match &mut self.reader {
-            Reader::Delimited(reader, record) => {
+            Reader::Delimited(reader) => {
                 // Blank lines may precede the next record, so read the record to find the line on which it starts.
-                let _ = reader.read_record(record);
-                self.line + record.position().map_or(0, csv::Position::line)
+                let _ = reader.records.read_record(&mut reader.record);
+                self.line + reader.record.position().map_or(0, csv::Position::line)
             }
-            Reader::Lines { .. } => self.line + 1,
+            Reader::Lines { .. } | Reader::Array { .. } => self.line + 1,
         }
     }
 }
 
-fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<CellValue<'t>>, String> {
-    if text.trim_start().starts_with('[') {
-        return Err(
-            "expected JSON Lines (one object per line, as written by .export FILE.jsonl), but found a JSON array"
-                .to_owned(),
-        );
+/// Reads the next element of a JSON array into `text`, and advances `line` to the line on which the element ends.
+/// Returns false at the end of the array. `text` must contain the previous element, or be empty before the first.
+fn read_array_element(file: &mut BufReader<File>, text: &mut String, line: &mut u64) -> io::Result<bool> {
+    let mut punctuation = Vec::new();
+    while let Some(&byte) = file.fill_buf()?.first().filter(|byte| b"[,] \t\r\n".contains(byte)) {
+        *line += u64::from(byte == b'\n');
+        punctuation.extend(Some(byte).filter(|byte| !byte.is_ascii_whitespace()));
+        file.consume(1);
     }
+    match (text.is_empty(), punctuation.as_slice(), file.fill_buf()?.first()) {
+        (true, b"[]", None) | (false, b"]", None) => return Ok(false),
+        (true, b"[", Some(b'{')) | (false, b",", Some(b'{')) => {}
+        _ => return Err(io::Error::other("expected a JSON array of objects")),
+    }
+    let element = Box::<RawValue>::deserialize(&mut serde_json::Deserializer::from_reader(file))?;
+    element.get().clone_into(text);
+    *line += text.matches('\n').count() as u64;
+    Ok(true)
+}
+
+fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Field<'t>>, String> {
     let members: Vec<(Cow<'t, str>, &'t RawValue)> = serde_json::from_str::<JsonObjectMembers<'t>>(text)
         .map_err(|error| error.to_string())?
         .0;
@@ -173,11 +279,20 @@ fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Ce
     let members: HashMap<&str, &RawValue> = members.iter().map(|(name, value)| (name.as_ref(), *value)).collect();
     let cells = columns.iter().map(|column| match members.get(column.as_str()) {
         None => Ok(CellValue::Null),
+        Some(value) if let Some(bytes) = parse_json_blob(value.get()) => Ok(CellValue::Blob(bytes)),
         // Nested values are stored as JSON text, which SQLite's JSON functions can read.
         Some(value) if value.get().starts_with(['{', '[']) => Ok(CellValue::Text(Cow::Borrowed(value.get()))),
         Some(value) => CellValue::parse(value.get()).map_err(|error| error.to_string()),
     });
-    cells.collect()
+    cells.map(|cell| cell.map(Field::Typed)).collect()
+}
+
+/// Parses a BLOB in the notation of [`export`].
+fn parse_json_blob(json: &str) -> Option<Vec<u8>> {
+    let members = json
+        .starts_with('{')
+        .then(|| serde_json::from_str::<HashMap<&str, &str>>(json).ok())??;
+    export::parse_hex(members.get(export::BLOB_KEY).filter(|_| members.len() == 1)?)
 }
 
 /// The members of a JSON object, in their original order.
@@ -268,21 +383,11 @@ impl Dialect {
             preamble_bytes,
         })
     }
-
-    /// Returns a CSV reader that starts at the header line.
-    fn open_reader(&self, mut file: File, buffer_bytes: usize) -> io::Result<csv::Reader<File>> {
-        file.seek(SeekFrom::Start(self.preamble_bytes))?;
-        Ok(csv::ReaderBuilder::new()
-            .delimiter(self.separator)
-            .quoting(self.has_quotes)
-            .buffer_capacity(buffer_bytes)
-            .from_reader(file))
-    }
 }
 
 /// Parses a first line such as `sep=;`, which spreadsheets write. Returns the separator and the length of the line.
 fn parse_declared_separator(sample: &[u8]) -> Option<(u8, usize)> {
-    let text = sample.strip_prefix(b"\xef\xbb\xbf").unwrap_or(sample);
+    let text = sample.strip_prefix(BYTE_ORDER_MARK).unwrap_or(sample);
     let line = text.split_inclusive(|byte| *byte == b'\n').next()?;
     let content: Vec<u8> = line.iter().copied().filter(|byte| !b"\"\r\n".contains(byte)).collect();
     let (word, separator) = content.split_at_checked(4)?;
@@ -353,12 +458,14 @@ enum QuoteState {
 /// `"Heroes"`. Quotes are treated as data in any of these cases:
 ///
 /// - A quoted cell is never closed, or text follows its closing quote.
-/// - A non-empty cell is quoted although it contains no tab, line break, comma, space or quote, and the header is not
-///   quoted.
+/// - A cell is quoted although it contains no tab, line break, comma, space or quote, it is not
+///   [ambiguous](export::is_ambiguous), and the header is not quoted.
 /// - A quoted cell spans lines although every line has the same number of tabs.
 fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
     let mut state = QuoteState::Start;
-    let (mut needs_quotes, mut is_empty, mut has_quoted_header, mut has_multiline_cells) = (false, true, false, false);
+    let (mut needs_quotes, mut has_quoted_header, mut has_multiline_cells) = (false, false, false);
+    // The content of the quoted cell, up to the first character that requires quotes.
+    let mut content = Vec::new();
     let (mut lines, mut tabs, mut tabs_before, mut is_uniform) = (0_u64, 0_u64, 0, true);
     loop {
         let bytes = file.fill_buf()?;
@@ -369,13 +476,14 @@ fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
             let ends_cell = matches!(byte, b'\t' | b'\n');
             state = match (state, byte) {
                 (QuoteState::Start, b'"') => {
-                    (needs_quotes, is_empty) = (false, true);
+                    needs_quotes = false;
+                    content.clear();
                     QuoteState::Quoted
                 }
                 (QuoteState::Quoted, b'"') => QuoteState::AfterQuote,
                 (QuoteState::Quoted, _) => {
-                    is_empty = false;
                     needs_quotes |= ends_cell || matches!(byte, b'\r' | b',' | b' ');
+                    content.extend((!needs_quotes).then_some(byte));
                     has_multiline_cells |= byte == b'\n';
                     QuoteState::Quoted
                 }
@@ -387,7 +495,12 @@ fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
                 (QuoteState::AfterQuote, _) if !ends_cell => return Ok(false),
                 // A cell that is quoted unnecessarily suggests that the quotes are data. The exception is a file with a
                 // quoted header, which shows that the exporting program quotes every cell.
-                (QuoteState::AfterQuote, _) if !needs_quotes && !is_empty && lines > 0 && !has_quoted_header => {
+                (QuoteState::AfterQuote, _)
+                    if !needs_quotes
+                        && lines > 0
+                        && !has_quoted_header
+                        && !str::from_utf8(&content).is_ok_and(export::is_ambiguous) =>
+                {
                     return Ok(false);
                 }
                 (QuoteState::AfterQuote, _) => {

@@ -151,6 +151,18 @@ fn text_is_imported_unchanged() {
 }
 
 #[test]
+fn quoted_fields_are_text_unless_the_header_is_quoted_needlessly() {
+    for (text, values) in [
+        ("a,b\r\n\r\n\"1\",\"\"\r\n\"x,\"\"\",\r\n", "('1',''),('x,\"',NULL)"),
+        ("a,b\n5\" disk,\"\\N\"\n\\x0f,\\N", "('5\" disk','\\N'),(X'0F',NULL)"),
+        ("\u{feff}\"a\",b\n\"1\",\"\"\n", "(1,NULL)"),
+    ] {
+        let statements = generate_statements(".csv", text, None);
+        assert_eq!(statements[1], format!("INSERT INTO t(a,b) VALUES{values}"), "{text}");
+    }
+}
+
+#[test]
 fn json_lines_rows_may_have_different_keys() {
     let statements = generate_statements(".jsonl", "{\"a\":1,\"b\":true}\n\n{\"c\":[1,{}],\"a\":2.5}\n", None);
     assert_eq!(statements[0], "CREATE TABLE t(a REAL, b INTEGER, c TEXT)");
@@ -166,7 +178,12 @@ fn errors_report_the_line_number() {
         (".csv", "a,b\n1,2\n3\n", "line 3: found 1 fields, but the header has 2"),
         (".jsonl", "{\"a\":1}\n{\"a\"}\n", "line 2: "),
         (".csv", "a,b\n", "no rows"),
-        (".json", "[\n  {\"a\":1}\n]\n", "expected JSON Lines"),
+        (
+            ".json",
+            "[\n  {\"a\":\n1},\n2]",
+            "line 4: expected a JSON array of objects",
+        ),
+        (".json", "[\n  {\"a\":1}", "line 2: expected a JSON array of objects"),
     ] {
         let error = scan_file_contents(suffix, text, None).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");

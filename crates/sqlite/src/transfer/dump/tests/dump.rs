@@ -201,13 +201,26 @@ fn restoring_one_table_keeps_its_autoincrement_counter() {
 #[test]
 fn line_breaks_are_escaped() {
     let fixture = Fixture::new("CREATE TABLE t(a)");
-    let texts = ["a\r\nb", "\n", "it's\r", "\\\n", "\\\rn", "\\n\n", "\\r\n", "\\r\\n\r\n", "\\n"];
+    let texts = [
+        "a\r\nb",
+        "\n",
+        "it's\r",
+        "\\\n",
+        "\\\rn",
+        "\\n\n",
+        "\\r\n",
+        "\\r\\n\r\n",
+        "\\n",
+    ];
     for text in texts {
         fixture.writer.execute("INSERT INTO t VALUES(?)", [text]).unwrap();
     }
     let dump = fixture.dump(&[]);
     assert!(dump.contains(r"VALUES(replace(replace('a\r\nb','\r',char(13)),'\n',char(10)));"));
-    assert!(!dump.contains('\r') && dump.lines().count() == texts.len() + 4, "{dump}");
+    assert!(
+        !dump.contains('\r') && dump.lines().count() == texts.len() + 4,
+        "{dump}"
+    );
     assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT * FROM t");
 }
 

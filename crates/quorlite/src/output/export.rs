@@ -1,0 +1,102 @@
+//! The notation with which `.export` writes values to CSV, TSV and JSON files, and `.import` reads them back.
+//!
+//! Neither CSV nor JSON can express all of SQLite's storage classes, so we use PostgreSQL's conventions for CSV: a
+//! quoted field is always text, and the type of an unquoted field is inferred.
+//!
+//! | Value | CSV and TSV | JSON |
+//! | --- | --- | --- |
+//! | NULL | an empty field, or `\N` if the file has only one column | `null` |
+//! | the empty string | `""` | `""` |
+//! | `7`, `7.0` and `'7'` | `7`, `7.0` and `"7"` | `7`, `7.0` and `"7"` |
+//! | `X'00FF'` | `\x00FF` | `{"$blob":"00FF"}` |
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use crate::output::{DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, OutputMode, Renderer};
+use crate::results::{CellValue, ResultSummary, to_hex};
+
+/// Represents NULL where an empty field would produce an empty line, which CSV readers skip.
+const NULL_FIELD: &str = r"\N";
+const BLOB_PREFIX: &str = r"\x";
+/// The only key of a JSON object that represents a BLOB.
+pub const BLOB_KEY: &str = "$blob";
+
+/// Common placeholders for a missing number.
+pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan"];
+/// Positive and negative infinity, as SQLite formats them.
+pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
+
+/// Creates the renderer for an exported file.
+pub fn create_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
+    match mode {
+        OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b',', ""))),
+        OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t', ""))),
+        OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json)),
+        OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
+        _ => mode.create_renderer(None),
+    }
+}
+
+/// Returns whether CSV syntax requires quotes around `text`.
+pub fn has_special_characters(text: &str, separator: u8) -> bool {
+    text.starts_with(' ') || text.bytes().any(|byte| byte == separator || b"\"\n\r".contains(&byte))
+}
+
+/// Returns whether `text` could be read back as NULL, a number or a BLOB unless it is quoted.
+pub fn is_ambiguous(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
+    let is_number = digits.first().is_some_and(u8::is_ascii_digit) && !has_leading_zero && text.parse::<f64>().is_ok();
+    is_number || MISSING_VALUE_MARKERS.contains(&text) || parse_unquoted_field(text).is_some()
+}
+
+/// Parses the notation for NULL, BLOBs and infinity. Returns `None` for any other field.
+pub fn parse_unquoted_field(text: &str) -> Option<CellValue<'_>> {
+    match text {
+        "" | NULL_FIELD => Some(CellValue::Null),
+        _ if INFINITIES.contains(&text) => Some(CellValue::Number(text)),
+        _ => parse_hex(text.strip_prefix(BLOB_PREFIX)?).map(CellValue::Blob),
+    }
+}
+
+/// Decodes pairs of hexadecimal digits.
+pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let bytes = text.as_bytes().chunks(2);
+    bytes
+        .map(|pair| Some((digit(&pair[0])? * 16 + digit(pair.get(1)?)?) as u8))
+        .collect()
+}
+
+struct ExportRenderer(DelimitedRenderer);
+
+impl Renderer for ExportRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        self.0.begin_table(summary, out)
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        for cell in cells {
+            match cell {
+                CellValue::Null if cells.len() == 1 => self.0.push_cell(NULL_FIELD),
+                CellValue::Text(text) if is_ambiguous(text) => self.0.push_field(text, true),
+                CellValue::Blob(bytes) => self.0.push_cell(&format!("{BLOB_PREFIX}{}", to_hex(bytes))),
+                cell => self.0.push_cell(&cell.to_text("")),
+            }
+        }
+        self.0.finish_line(out)
+    }
+
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        self.0.end_table(out)
+    }
+}
+
+/// Encodes a value as JSON. An array of bytes would be imported as nested JSON, so a BLOB is a tagged object.
+fn encode_json<'c>(cell: &'c CellValue<'_>) -> Cow<'c, str> {
+    match cell {
+        CellValue::Blob(bytes) => format!(r#"{{"{BLOB_KEY}":"{}"}}"#, to_hex(bytes)).into(),
+        cell => cell.to_json(),
+    }
+}
