@@ -256,6 +256,7 @@ fn generate_man_page() -> String {
         ".TH QUORLITE 1 \"\" \"quorlite {}\" \"User Commands\"\n\
          .SH NAME\nquorlite \\- shell for Quorlite and rqlite clusters\n\
          .SH SYNOPSIS\n.B quorlite\n[\\fIOPTIONS\\fR]\n.br\n.B quorlite bench\n\\fIWORKLOAD\\fR [\\fIOPTIONS\\fR]\n\
+         .br\n.B quorlite migrate\n[status] [\\fIOPTIONS\\fR] \\fIDIRECTORY\\fR\n\
          .br\n.B quorlite proxy\n[\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite rolling\\-restart\n[\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite run\n[\\fIOPTIONS\\fR] \\-\\- \\fICOMMAND\\fR\n\
@@ -344,7 +345,7 @@ fn generate_bash_completion() -> String {
     }
     format!(
         "_quorlite() {{\n  local word=${{COMP_WORDS[COMP_CWORD]}}\n  case ${{COMP_WORDS[COMP_CWORD-1]}} in\n{cases}  esac\n  \
-         COMPREPLY=($(compgen -W 'bench generate proxy rolling-restart run settings {}' -- \"$word\"))\n}}\ncomplete -F _quorlite quorlite rqlite\n",
+         COMPREPLY=($(compgen -W 'bench generate migrate proxy rolling-restart run settings {}' -- \"$word\"))\n}}\ncomplete -F _quorlite quorlite rqlite\n",
         flags.join(" ")
     )
 }
@@ -368,7 +369,7 @@ fn generate_zsh_completion() -> String {
             let _ = writeln!(text, "  '{name}[{help}]{value}' \\");
         }
     }
-    text.push_str("  '1:command:(bench generate proxy rolling-restart run settings)'\n");
+    text.push_str("  '1:command:(bench generate migrate proxy rolling-restart run settings)'\n");
     text
 }
 
@@ -390,7 +391,7 @@ fn generate_fish_completion() -> String {
         );
     }
     text.push_str(
-        "complete -c quorlite -f -n __fish_use_subcommand -a 'bench generate proxy rolling-restart run settings'\n",
+        "complete -c quorlite -f -n __fish_use_subcommand -a 'bench generate migrate proxy rolling-restart run settings'\n",
     );
     text
 }

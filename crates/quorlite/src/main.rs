@@ -7,6 +7,7 @@ mod admin;
 mod arguments;
 mod bench;
 mod client;
+mod migrate;
 mod output;
 mod proxy;
 mod results;
@@ -34,6 +35,7 @@ fn main() -> ExitCode {
         (Some("rqbench"), _) => bench::run_rqbench(&args),
         (_, Some((command, rest))) if command == "bench" => bench::main(rest),
         (_, Some((command, rest))) if command == "generate" => arguments::run_generate_command(rest),
+        (_, Some((command, rest))) if command == "migrate" => migrate::main(rest),
         (_, Some((command, rest))) if command == "proxy" => proxy::main(rest),
         (_, Some((command, rest))) if command == "rolling-restart" => admin::run_rolling_restart_command(rest),
         (_, Some((command, rest))) if command == "run" => run::main(rest),

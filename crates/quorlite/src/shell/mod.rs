@@ -257,6 +257,7 @@ fn usage_text() -> String {
     format!(
         "usage: quorlite [options]              run SQL and dot commands in a shell\n       \
          quorlite bench --help           generate load and report throughput and latency\n       \
+         quorlite migrate --help         apply schema migrations\n       \
          quorlite proxy --help           forward requests to the cluster with automatic failover\n       \
          quorlite rolling-restart --help restart all nodes, one at a time, without downtime\n       \
          quorlite run --help             run a SQLite application with automatic failover\n       \

@@ -6,6 +6,7 @@ mod bench;
 mod command;
 mod dialogues;
 mod files;
+mod migrate;
 mod node;
 #[path = "../../../../testing/ports.rs"]
 mod ports;

@@ -1,0 +1,249 @@
+//! `quorlite migrate --dry-run`, which executes all pending migrations in one `dry_run` request.
+//!
+//! Queries at the start and the end of the request capture the schema and the row counts, so both come from the same
+//! snapshot. A table to count may not exist at that point, so the request is not atomic and continues after an error.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::ensure;
+use serde::Serialize;
+use sql::{is_one_of, unquoted};
+
+use crate::client::{OutgoingRequest, StatusCode};
+use crate::migrate::Migrator;
+use crate::migrate::files::Migration;
+use crate::migrate::request::{Batch, StatementResult, query, text_at};
+use crate::syntax::quote_identifier;
+
+const SELECT_DEFINITIONS: &str = "SELECT name, sql FROM sqlite_schema WHERE sql IS NOT NULL \
+                                  AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name <> 'quorlite_migrations'";
+const SELECT_COLUMNS: &str = "SELECT t.name, c.name FROM pragma_table_list t, pragma_table_info(t.name, 'main') c \
+                              WHERE t.schema = 'main' AND t.type IN ('table', 'virtual') \
+                              AND t.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND t.name <> 'quorlite_migrations'";
+
+/// What the pending migrations would change.
+#[derive(Default, Serialize)]
+pub struct Changes {
+    schema: Vec<Change<String>>,
+    rows: Vec<Change<u64>>,
+    warnings: Vec<String>,
+}
+
+/// A property of a schema object. `None` means that the object does not exist.
+#[derive(Serialize)]
+struct Change<T> {
+    name: String,
+    before: Option<T>,
+    after: Option<T>,
+}
+
+/// The positions in a request of the queries that capture a [`DatabaseState`].
+struct Probe {
+    definitions: usize,
+    columns: usize,
+    /// The row count queries, by table name in lower case.
+    counts: BTreeMap<String, usize>,
+}
+
+#[derive(Default)]
+struct DatabaseState {
+    definitions: BTreeMap<String, String>,
+    columns: BTreeMap<String, Vec<String>>,
+    rows: BTreeMap<String, u64>,
+}
+
+/// The new names that ALTER TABLE statements assign, by old name in lower case. The key of a column is `table.column`.
+type Renames = BTreeMap<String, String>;
+
+impl Migrator {
+    pub(super) fn dry_run(&mut self, pending: &[&Migration]) -> anyhow::Result<()> {
+        // Quorlite rejects `dry_run` on a query. A server that ignores the parameter would commit the migrations.
+        let status = self
+            .client
+            .send(&OutgoingRequest::get("db/query?dry_run&q=SELECT+1"))?
+            .status();
+        ensure!(
+            status == StatusCode::BAD_REQUEST,
+            "the server does not support dry runs"
+        );
+        let existing = query(&self.client, SELECT_COLUMNS)?;
+        let mut tables: BTreeSet<String> = existing
+            .iter()
+            .map(|row| text_at(row, 0).to_ascii_lowercase())
+            .collect();
+        let mut batch = Batch::default();
+        let before = Probe::push(&mut batch, &tables);
+        let (mut positions, mut renames) = (Vec::new(), Renames::new());
+        for migration in pending {
+            positions.push(batch.push_migration(migration, &self.options)?);
+            for (_, statement) in migration.statements()? {
+                find_new_names(statement, &mut tables, &mut renames);
+            }
+        }
+        let after = Probe::push(&mut batch, &tables);
+        let results = batch.send(&self.client, "dry_run&atomic=false", &self.options)?;
+        for (migration, positions) in pending.iter().zip(positions) {
+            let seconds = batch.check_results(migration, positions, &results)?;
+            self.record(&migration.name, "tested", None, Some(seconds))?;
+        }
+        let (before, after) = (before.read(&results)?, after.read(&results)?);
+        let mut schema = compare(&before.definitions, &after.definitions);
+        schema.retain(|change| change.before != change.after);
+        let changes = Changes {
+            schema,
+            rows: compare(&before.rows, &after.rows),
+            warnings: self.find_data_loss(&before, &after, &renames)?,
+        };
+        self.print(&changes.format_text())?;
+        self.report.changes = Some(changes);
+        Ok(())
+    }
+
+    /// Returns a warning for each table that loses rows, and for each dropped column that contains data.
+    fn find_data_loss(
+        &self,
+        before: &DatabaseState,
+        after: &DatabaseState,
+        renames: &Renames,
+    ) -> anyhow::Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        for (table, &rows) in before.rows.iter().filter(|(_, rows)| **rows > 0) {
+            let Some(successor) = find_successor(table, table, after.rows.keys(), renames) else {
+                warnings.push(format!("table {table} would be dropped with its {rows} row(s)"));
+                continue;
+            };
+            if after.rows[successor] < rows {
+                let lost = rows - after.rows[successor];
+                warnings.push(format!("table {table} would lose {lost} of its {rows} row(s)"));
+            }
+            for column in &before.columns[table] {
+                let mut keys = [table, successor].into_iter().map(|table| format!("{table}.{column}"));
+                if keys.any(|key| find_successor(column, &key, after.columns[successor].iter(), renames).is_some()) {
+                    continue;
+                }
+                let count = format!(
+                    "SELECT count({}) FROM {}",
+                    quote_identifier(column),
+                    quote_identifier(table)
+                );
+                if let Some(values @ 1..) = first_number(&query(&self.client, &count)?) {
+                    warnings.push(format!(
+                        "column {table}.{column} would be dropped with its {values} value(s)"
+                    ));
+                }
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+impl Probe {
+    fn push(batch: &mut Batch, tables: &BTreeSet<String>) -> Probe {
+        let mut count = |table| batch.push(&format!("SELECT count(*) FROM main.{}", quote_identifier(table)));
+        Probe {
+            counts: tables.iter().map(|table| (table.clone(), count(table))).collect(),
+            definitions: batch.push(SELECT_DEFINITIONS),
+            columns: batch.push(SELECT_COLUMNS),
+        }
+    }
+
+    fn read(&self, results: &[StatementResult]) -> anyhow::Result<DatabaseState> {
+        ensure!(self.columns < results.len(), "the server returned too few results");
+        let rows_at = |at: usize| match &results[at].error {
+            Some(error) => Err(anyhow::anyhow!("could not inspect the database: {error}")),
+            None => Ok(&results[at].values),
+        };
+        let mut state = DatabaseState::default();
+        for row in rows_at(self.definitions)? {
+            state
+                .definitions
+                .insert(text_at(row, 0).to_owned(), text_at(row, 1).to_owned());
+        }
+        for row in rows_at(self.columns)? {
+            let columns = state.columns.entry(text_at(row, 0).to_owned()).or_default();
+            columns.push(text_at(row, 1).to_owned());
+        }
+        for table in state.columns.keys() {
+            // Counting fails for some virtual tables, such as a contentless FTS5 table.
+            let result = self.counts.get(&table.to_ascii_lowercase()).map(|at| &results[*at]);
+            let rows = result.and_then(|result| first_number(&result.values));
+            state.rows.extend(rows.map(|rows| (table.clone(), rows)));
+        }
+        Ok(state)
+    }
+}
+
+impl Changes {
+    fn format_text(&self) -> String {
+        let mut lines = vec!["\nSchema changes:".to_owned()];
+        for change in &self.schema {
+            for (sign, sql) in [('-', &change.before), ('+', &change.after)] {
+                lines.extend(
+                    sql.iter()
+                        .flat_map(|sql| sql.lines())
+                        .map(|line| format!("{sign} {line}")),
+                );
+            }
+        }
+        lines.push("\nRow counts:".to_owned());
+        let format_count = |count: Option<u64>| count.map_or_else(|| "none".to_owned(), |count| count.to_string());
+        for Change { name, before, after } in &self.rows {
+            lines.push(format!(
+                "  {name}: {} -> {}",
+                format_count(*before),
+                format_count(*after)
+            ));
+        }
+        lines.push(String::new());
+        lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
+        lines.push("dry run complete; nothing was changed".to_owned());
+        lines.join("\n")
+    }
+}
+
+fn compare<T: Clone>(before: &BTreeMap<String, T>, after: &BTreeMap<String, T>) -> Vec<Change<T>> {
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let changes = names.into_iter().map(|name| Change {
+        name: name.clone(),
+        before: before.get(name).cloned(),
+        after: after.get(name).cloned(),
+    });
+    changes.collect()
+}
+
+fn first_number(rows: &[Vec<serde_json::Value>]) -> Option<u64> {
+    rows.first()?.first()?.as_u64()
+}
+
+/// Finds the object `name` among the `remaining` names, under its own name or the name that `renames` has for `key`.
+fn find_successor<'a>(
+    name: &str,
+    key: &str,
+    remaining: impl Iterator<Item = &'a String> + Clone,
+    renames: &Renames,
+) -> Option<&'a String> {
+    let find = |name: &str| remaining.clone().find(|other| other.eq_ignore_ascii_case(name));
+    find(name).or_else(|| find(renames.get(&key.to_ascii_lowercase())?))
+}
+
+/// Records the table that `statement` creates, or the table or column that it renames. The names must come from the
+/// text, because the queries that count rows are sent before SQLite has executed the statement.
+fn find_new_names(statement: &str, tables: &mut BTreeSet<String>, renames: &mut Renames) {
+    const NOISE: [&str; 8] = ["VIRTUAL", "IF", "NOT", "EXISTS", "main", ".", "COLUMN", "TABLE"];
+    if !sql::tokenize(statement).take(3).any(|word| is_one_of(word, &["TABLE"])) {
+        return;
+    }
+    let words = sql::tokenize(statement).filter(|word| !is_one_of(word, &NOISE)).take(6);
+    let words: Vec<String> = words.map(|word| unquoted(word).to_ascii_lowercase()).collect();
+    match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["create", table, ..] => drop(tables.insert(table.to_owned())),
+        ["alter", table, "rename", "to", new] => {
+            tables.insert(new.to_owned());
+            renames.insert(table.to_owned(), new.to_owned());
+        }
+        ["alter", table, "rename", column, "to", new] => {
+            drop(renames.insert(format!("{table}.{column}"), new.to_owned()))
+        }
+        _ => {}
+    }
+}

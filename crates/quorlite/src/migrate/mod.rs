@@ -1,0 +1,301 @@
+//! `quorlite migrate`, which applies a directory of SQL files exactly once each.
+//!
+//! Each file is sent as one atomic request that also inserts the file's row into the history table
+//! `quorlite_migrations`. The table's primary key is the only coordination between clients. For example, if two
+//! deployments send the same file, the second INSERT fails and rolls back its request. For the same reason, it is always
+//! safe to run the command again after a crash or a lost connection.
+
+mod dry_run;
+mod files;
+mod request;
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use serde::Serialize;
+
+use crate::Error;
+use crate::arguments::{CliArgs, CliFlag, format_help};
+use crate::client::ApiClient;
+use crate::client::options::{
+    self, ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG,
+    PASSWORD_FILE_FLAG, PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag,
+};
+use crate::migrate::files::Migration;
+use crate::migrate::request::{Batch, Options, query, text_at};
+
+const USAGE: &str = "usage: quorlite migrate [options] DIRECTORY         apply the pending migrations\n       \
+                     quorlite migrate status [options] DIRECTORY  list applied and pending migrations\n";
+
+const FLAGS: &[CliFlag] = &[
+    flag("help", Some('h'), None, "show this help"),
+    flag(
+        "dry-run",
+        None,
+        None,
+        "report what the pending migrations would change, without changing anything",
+    ),
+    flag(
+        "baseline",
+        None,
+        Some("NAME"),
+        "record the migrations up to and including NAME as applied, without running them",
+    ),
+    flag("json", None, None, "print the result as a JSON object"),
+    flag(
+        "skip-foreign-key-check",
+        None,
+        None,
+        "do not check that a migration adds no foreign key violations",
+    ),
+    flag(
+        "timeout",
+        Some('t'),
+        Some("DURATION"),
+        "time limit for each migration, or for a whole dry run (default: 1h)",
+    ),
+    HOST_FLAG,
+    PORT_FLAG,
+    ALTERNATIVES_FLAG,
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
+    SCHEME_FLAG,
+    INSECURE_FLAG,
+    CA_CERT_FLAG,
+    CLIENT_CERT_FLAG,
+    CLIENT_KEY_FLAG,
+];
+
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(3600);
+
+/// Runs `quorlite migrate`.
+///
+/// # Errors
+///
+/// Fails if a migration fails, or if an applied migration has changed. Earlier migrations stay applied.
+pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
+    let arguments = CliArgs::parse(FLAGS, args)?;
+    arguments.reject_duplicates()?;
+    if arguments.is_set("help") {
+        write!(std::io::stdout(), "{USAGE}\n{}", format_help(FLAGS))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let positional: Vec<&str> = arguments.positional.iter().map(String::as_str).collect();
+    let (directory, action) = match (
+        &positional[..],
+        arguments.is_set("dry-run"),
+        arguments.value("baseline"),
+    ) {
+        (["status", directory], false, None) => (directory, Action::Status),
+        (["status"], ..) => return Err(Error::Usage(USAGE.trim_end().to_owned()).into()),
+        ([directory], false, None) => (directory, Action::Apply),
+        ([directory], true, None) => (directory, Action::DryRun),
+        ([directory], false, Some(name)) => (directory, Action::Baseline(name)),
+        ([_] | ["status", _], ..) => {
+            return Err(Error::Usage("status, --dry-run and --baseline cannot be combined".to_owned()).into());
+        }
+        _ => return Err(Error::Usage(USAGE.trim_end().to_owned()).into()),
+    };
+    let endpoints = options::parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
+    let mut migrator = Migrator {
+        client: ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?,
+        options: Options {
+            timeout: arguments.duration("timeout")?.unwrap_or(TIMEOUT_DEFAULT),
+            checks_foreign_keys: !arguments.is_set("skip-foreign-key-check"),
+        },
+        is_json: arguments.is_set("json"),
+        report: Report::default(),
+    };
+    // Ctrl-C closes the connection, which makes the server cancel the running migration.
+    migrator.client.catch_interrupts();
+    let result = migrator.run(Path::new(directory), &action);
+    if migrator.is_json {
+        migrator.report.error = result.as_ref().err().map(|error| format!("{error:#}"));
+        writeln!(std::io::stdout(), "{}", serde_json::to_string_pretty(&migrator.report)?)?;
+    }
+    result.map(|()| ExitCode::SUCCESS)
+}
+
+enum Action<'a> {
+    Apply,
+    Status,
+    DryRun,
+    Baseline(&'a str),
+}
+
+/// The output of `--json`.
+#[derive(Default, Serialize)]
+struct Report {
+    migrations: Vec<MigrationReport>,
+    #[serde(flatten)]
+    changes: Option<dry_run::Changes>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+#[derive(Serialize)]
+struct MigrationReport {
+    name: String,
+    status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    applied_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seconds: Option<f64>,
+}
+
+/// The rows of the history table, by migration name.
+type History = BTreeMap<String, HistoryRow>;
+
+struct HistoryRow {
+    checksum: String,
+    applied_at: String,
+}
+
+struct Migrator {
+    client: ApiClient,
+    options: Options,
+    is_json: bool,
+    report: Report,
+}
+
+impl Migrator {
+    fn run(&mut self, directory: &Path, action: &Action<'_>) -> anyhow::Result<()> {
+        let migrations = files::read_directory(directory)?;
+        let history = self.fetch_history()?;
+        if matches!(action, Action::Status) {
+            self.print_status(&migrations, &history)?;
+        }
+        let mut pending = Vec::new();
+        for migration in &migrations {
+            if !is_applied(migration, &history)? {
+                pending.push(migration);
+            }
+        }
+        match action {
+            Action::Status => Ok(()),
+            Action::Baseline(name) => self.record_baseline(&migrations, &history, name),
+            Action::Apply | Action::DryRun if pending.is_empty() => self.print("no pending migrations"),
+            Action::DryRun => self.dry_run(&pending),
+            Action::Apply => {
+                // Reject an invalid file before applying the files that precede it.
+                pending
+                    .iter()
+                    .try_for_each(|migration| migration.statements().map(drop))?;
+                pending.into_iter().try_for_each(|migration| self.apply(migration))
+            }
+        }
+    }
+
+    fn fetch_history(&self) -> anyhow::Result<History> {
+        let fetch = |sql| query(&self.client, sql).context("could not read the migration history");
+        if fetch("SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'")?.is_empty() {
+            return Ok(History::new());
+        }
+        let rows = fetch("SELECT name, checksum, applied_at FROM quorlite_migrations")?;
+        let entries = rows.iter().map(|row| {
+            let [name, checksum, applied_at] = [0, 1, 2].map(|at| text_at(row, at).to_owned());
+            (name, HistoryRow { checksum, applied_at })
+        });
+        Ok(entries.collect())
+    }
+
+    fn apply(&mut self, migration: &Migration) -> anyhow::Result<()> {
+        let mut batch = Batch::default();
+        let positions = batch.push_migration(migration, &self.options)?;
+        let results = batch
+            .send(&self.client, "transaction", &self.options)
+            .with_context(|| {
+                let name = &migration.name;
+                format!("{name} was either applied completely or not at all; run the command again to continue")
+            })?;
+        match batch.check_results(migration, positions, &results) {
+            Ok(seconds) => self.record(&migration.name, "applied", None, Some(seconds)),
+            Err(error) => match self.fetch_history() {
+                Ok(history) if is_applied(migration, &history)? => self.record(&migration.name, "skipped", None, None),
+                _ => bail!("{error:#}; the migration was rolled back"),
+            },
+        }
+    }
+
+    fn record_baseline(&mut self, migrations: &[Migration], history: &History, name: &str) -> anyhow::Result<()> {
+        let Some(last) = migrations.iter().position(|migration| migration.name == name) else {
+            bail!("--baseline: no migration is named {name}; quorlite migrate status lists the names");
+        };
+        let is_new = |migration: &&Migration| !history.contains_key(&migration.name);
+        let adopted: Vec<&Migration> = migrations[..=last].iter().filter(is_new).collect();
+        if adopted.is_empty() {
+            return self.print("the baseline is already recorded");
+        }
+        let mut batch = Batch::default();
+        adopted.iter().for_each(|migration| batch.push_history_row(migration));
+        let results = batch.send(&self.client, "transaction", &self.options)?;
+        if let Some(error) = results.into_iter().find_map(|result| result.error) {
+            bail!("could not record the baseline: {error}");
+        }
+        (adopted.iter()).try_for_each(|migration| self.record(&migration.name, "recorded", None, None))
+    }
+
+    fn print_status(&mut self, migrations: &[Migration], history: &History) -> anyhow::Result<()> {
+        for (name, row) in history {
+            if migrations.iter().all(|migration| migration.name != *name) {
+                self.record(name, "missing", Some(row), None)?;
+            }
+        }
+        for migration in migrations {
+            let row = history.get(&migration.name);
+            let status = match row {
+                None => "pending",
+                Some(row) if row.checksum == migration.checksum => "applied",
+                Some(_) => "changed",
+            };
+            self.record(&migration.name, status, row, None)?;
+        }
+        Ok(())
+    }
+
+    /// Prints the status of one migration, and adds it to the report.
+    fn record(
+        &mut self,
+        name: &str,
+        status: &'static str,
+        row: Option<&HistoryRow>,
+        seconds: Option<f64>,
+    ) -> anyhow::Result<()> {
+        let applied_at = row.map(|row| row.applied_at.clone());
+        let detail = applied_at.clone().or(seconds.map(|seconds| format!("{seconds:.3} s")));
+        let detail = detail.map(|detail| format!(" ({detail})")).unwrap_or_default();
+        let name = name.to_owned();
+        self.print(&format!("{status:8} {name}{detail}"))?;
+        self.report.migrations.push(MigrationReport {
+            name,
+            status,
+            applied_at,
+            seconds,
+        });
+        Ok(())
+    }
+
+    fn print(&self, line: &str) -> anyhow::Result<()> {
+        if !self.is_json {
+            writeln!(std::io::stdout(), "{line}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether `history` contains `migration`. Fails if the file has changed since it was applied.
+fn is_applied(migration: &Migration, history: &History) -> anyhow::Result<bool> {
+    match history.get(&migration.name) {
+        Some(row) if row.checksum != migration.checksum => bail!(
+            "{} has changed since it was applied at {}; restore the original file, and make the change in a new \
+             migration",
+            migration.path.display(),
+            row.applied_at
+        ),
+        row => Ok(row.is_some()),
+    }
+}

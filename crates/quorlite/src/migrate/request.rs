@@ -1,0 +1,207 @@
+//! Builds the request that applies a migration, and interprets its results.
+//!
+//! ```text
+//!  PRAGMA foreign_keys=OFF         otherwise DROP TABLE in a table rebuild would cascade to the child rows
+//!  INSERT INTO quorlite_migrations first, so that a client that lost the race for the migration fails immediately
+//!  count foreign key violations
+//!  the statements of the file
+//!  count them again, and fail if there are more than before
+//! ```
+//!
+//! Source: <https://sqlite.org/lang_altertable.html#otheralter>
+
+use std::ops::Range;
+use std::time::Duration;
+
+use anyhow::{bail, ensure};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
+use crate::migrate::files::Migration;
+use crate::syntax::quote_literal;
+
+const CREATE_HISTORY: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
+                              checksum TEXT NOT NULL, applied_at TEXT NOT NULL)";
+
+// Violations are counted for each pair of tables, because a rebuild can change rowids and foreign key IDs.
+const COUNT_VIOLATIONS_BEFORE: [&str; 2] = [
+    "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, n NOT NULL)",
+    r#"INSERT INTO temp.quorlite_violations SELECT "table", parent, -count(*) FROM pragma_foreign_key_check GROUP BY 1, 2"#,
+];
+const COUNT_VIOLATIONS_AFTER: &str = r#"INSERT INTO temp.quorlite_violations SELECT "table", parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2"#;
+const SELECT_NEW_VIOLATIONS: &str = "SELECT format('%d more row(s) in %s refer to a missing row in %s', sum(n), child, parent) \
+                                     FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
+/// Violates the NOT NULL constraint, and so rolls back the request, if there are new violations.
+const FAIL_ON_NEW_VIOLATIONS: &str = "INSERT INTO temp.quorlite_violations SELECT child, parent, NULL \
+                                      FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
+
+/// The result of one statement.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct StatementResult {
+    pub values: Vec<Vec<Value>>,
+    pub error: Option<String>,
+    /// Execution time in seconds.
+    pub time: f64,
+}
+
+/// The purpose of a statement, which determines how its error is reported.
+#[derive(Clone, Copy)]
+enum Origin {
+    Bookkeeping,
+    /// A statement of the migration file, at this line.
+    Line(usize),
+    CountViolations,
+    FailOnNewViolations,
+}
+
+/// The statements of a request.
+#[derive(Default)]
+pub struct Batch {
+    statements: Vec<String>,
+    origins: Vec<Origin>,
+}
+
+impl Batch {
+    /// Appends a statement that is not part of a migration file, and returns its position.
+    pub fn push(&mut self, sql: &str) -> usize {
+        self.push_from(Origin::Bookkeeping, &[sql]);
+        self.statements.len() - 1
+    }
+
+    fn push_from(&mut self, origin: Origin, statements: &[&str]) {
+        self.statements.extend(statements.iter().map(|sql| (*sql).to_owned()));
+        self.origins.resize(self.statements.len(), origin);
+    }
+
+    /// Appends the statements that record `migration` as applied. They fail if it is already recorded.
+    pub fn push_history_row(&mut self, migration: &Migration) {
+        self.push(CREATE_HISTORY);
+        self.push(&format!(
+            "INSERT INTO quorlite_migrations VALUES({}, '{}', strftime('%Y-%m-%dT%H:%M:%SZ'))",
+            quote_literal(&migration.name),
+            migration.checksum
+        ));
+    }
+
+    /// Appends the statements that apply and record `migration`, and returns their positions.
+    ///
+    /// # Errors
+    ///
+    /// See [`Migration::statements`].
+    pub fn push_migration(&mut self, migration: &Migration, options: &Options) -> anyhow::Result<Range<usize>> {
+        let start = self.push("PRAGMA foreign_keys=OFF");
+        self.push_history_row(migration);
+        if options.checks_foreign_keys {
+            self.push_from(Origin::CountViolations, &COUNT_VIOLATIONS_BEFORE);
+        }
+        for (line, sql) in migration.statements()? {
+            self.push_from(Origin::Line(line), &[sql]);
+        }
+        if options.checks_foreign_keys {
+            self.push_from(
+                Origin::CountViolations,
+                &[COUNT_VIOLATIONS_AFTER, SELECT_NEW_VIOLATIONS],
+            );
+            self.push_from(Origin::FailOnNewViolations, &[FAIL_ON_NEW_VIOLATIONS]);
+            self.push("DROP TABLE temp.quorlite_violations");
+        }
+        Ok(start..self.statements.len())
+    }
+
+    /// Sends the statements to `/db/request` with the additional query `parameters`, and shows progress meanwhile.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the request as a whole fails. The errors of statements are part of the results.
+    pub fn send(
+        &self,
+        client: &ApiClient,
+        parameters: &str,
+        options: &Options,
+    ) -> anyhow::Result<Vec<StatementResult>> {
+        let body = serde_json::to_vec(&self.statements)?;
+        let counter = ProgressCounter::new(Some(body.len() as u64), ProgressUnit::Bytes);
+        counter.add(body.len() as u64);
+        let _progress = ProgressBar::show(&counter);
+        // `timeout` covers the wait for another client's migration, and `db_timeout` covers the execution.
+        let ms = options.timeout.as_millis().max(1);
+        let path = format!("db/request?{parameters}&timings&timeout={ms}ms&db_timeout={ms}ms");
+        let request = OutgoingRequest::post(&path, Upload::json(body)).with_timeout(RequestTimeout::None);
+        fetch_results(client, &request)
+    }
+
+    /// Checks the results at `positions`, which [`Self::push_migration`] returned for `migration`. Returns their total
+    /// execution time in seconds.
+    ///
+    /// # Errors
+    ///
+    /// Describes the first statement that failed.
+    pub fn check_results(
+        &self,
+        migration: &Migration,
+        positions: Range<usize>,
+        results: &[StatementResult],
+    ) -> anyhow::Result<f64> {
+        let path = migration.path.display();
+        let mut seconds = 0.0;
+        for at in positions {
+            ensure!(at < results.len(), "{path}: the server returned too few results");
+            seconds += results[at].time;
+            let Some(error) = &results[at].error else { continue };
+            match self.origins[at] {
+                Origin::Line(line) => bail!("{path}:{line}: {error}"),
+                Origin::CountViolations => bail!(
+                    "{path}: could not check foreign keys: {error}; to migrate anyway, use --skip-foreign-key-check"
+                ),
+                Origin::FailOnNewViolations if !results[at - 1].values.is_empty() => {
+                    let violations: Vec<&str> = results[at - 1].values.iter().map(|row| text_at(row, 0)).collect();
+                    bail!(
+                        "{path}: FOREIGN KEY constraint failed: {}; foreign key actions such as ON DELETE CASCADE do \
+                         not run during a migration",
+                        violations.join(", ")
+                    )
+                }
+                Origin::Bookkeeping | Origin::FailOnNewViolations => bail!("{path}: {error}"),
+            }
+        }
+        Ok(seconds)
+    }
+}
+
+/// The options that affect how a migration is executed.
+pub struct Options {
+    pub timeout: Duration,
+    pub checks_foreign_keys: bool,
+}
+
+/// Runs a linearizable query and returns its rows.
+pub fn query(client: &ApiClient, sql: &str) -> anyhow::Result<Vec<Vec<Value>>> {
+    let request = OutgoingRequest::post("db/query?level=linearizable", Upload::json(serde_json::to_vec(&[sql])?));
+    let result = fetch_results(client, &request.with_timeout(RequestTimeout::None))?.pop();
+    match result.unwrap_or_default() {
+        StatementResult { error: Some(error), .. } => bail!(error),
+        result => Ok(result.values),
+    }
+}
+
+/// Returns the text in column `at` of `row`, or an empty string if the value is not text.
+pub fn text_at(row: &[Value], at: usize) -> &str {
+    row.get(at).and_then(Value::as_str).unwrap_or_default()
+}
+
+fn fetch_results(client: &ApiClient, request: &OutgoingRequest<'_>) -> anyhow::Result<Vec<StatementResult>> {
+    #[derive(Deserialize)]
+    struct Response {
+        #[serde(default)]
+        results: Vec<StatementResult>,
+        error: Option<String>,
+    }
+    let text = client.send(request)?.error_for_status()?.text()?;
+    match serde_json::from_str(&text).map_err(ClientError::Json)? {
+        Response { error: Some(error), .. } => bail!(error),
+        response => Ok(response.results),
+    }
+}
