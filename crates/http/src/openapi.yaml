@@ -35,6 +35,7 @@ paths:
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
         - $ref: "#/components/parameters/atomic"
+        - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/queue"
         - $ref: "#/components/parameters/wait"
         - $ref: "#/components/parameters/noleader"
@@ -248,6 +249,7 @@ paths:
         - $ref: "#/components/parameters/min_index"
         - $ref: "#/components/parameters/transaction"
         - $ref: "#/components/parameters/atomic"
+        - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/pretty"
         - $ref: "#/components/parameters/timings"
         - $ref: "#/components/parameters/associative"
@@ -1056,6 +1058,7 @@ components:
     transaction: { name: transaction, in: query, allowEmptyValue: true, description: Run the statements in one transaction. Enabled when present., schema: { type: boolean } }
     associative: { name: associative, in: query, allowEmptyValue: true, description: Return rows as objects. Enabled when present., schema: { type: boolean } }
     blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: Return BLOBs as arrays of bytes instead of Base64. Enabled when present., schema: { type: boolean } }
+    dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }

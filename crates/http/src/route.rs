@@ -23,7 +23,7 @@ use hyper::{HeaderMap, Method, Request, StatusCode};
 use net::BoxFuture;
 use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
-use crate::endpoint::{READYZ_PATH, ROUTES};
+use crate::endpoint::{READYZ_PATH, ROUTES, dry_run};
 use crate::libsql::socket;
 use crate::request::{ApiRequest, Params, RequestBody};
 use crate::response::{self, ApiResponse};
@@ -116,6 +116,13 @@ impl ApiRoute {
         Some(matching.find(|route| !route.rejects_method(method)).unwrap_or(first))
     }
 
+    fn handle<'r>(&self, request: &'r mut ApiRequest) -> BoxFuture<'r, ApiResponse> {
+        match dry_run::is_requested(&request.params) {
+            true => Box::pin(dry_run::handle(request, self.path)),
+            false => (self.handler)(request),
+        }
+    }
+
     fn rejects_method(&self, method: &Method) -> bool {
         !self.methods.is_empty() && !self.methods.contains(method)
     }
@@ -169,10 +176,11 @@ pub async fn dispatch(
     if let Err(error) = check_cross_site(&state, &head, required_permission(&head, route)) {
         return ApiResponse::failure(StatusCode::FORBIDDEN, error);
     }
-    if socket::is_upgrade(&head) {
-        return socket::accept_upgrade(&state, &mut head, client);
-    }
     let params = match Params::parse(head.uri.query().unwrap_or_default()) {
+        Ok(params) if socket::is_upgrade(&head) && dry_run::is_requested(&params) => {
+            return dry_run::unsupported_response();
+        }
+        _ if socket::is_upgrade(&head) => return socket::accept_upgrade(&state, &mut head, client),
         Ok(params) => params,
         Err(invalid) => return ApiResponse::failure(StatusCode::BAD_REQUEST, invalid),
     };
@@ -226,7 +234,7 @@ pub async fn dispatch(
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
-    (route.handler)(&mut request).await
+    route.handle(&mut request).await
 }
 
 /// The value of `-http-allow-origin` that allows every origin.

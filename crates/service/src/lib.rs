@@ -17,6 +17,7 @@
 
 pub mod changes;
 pub mod counters;
+mod dry_run;
 pub mod duration;
 mod error;
 pub mod operation;

@@ -288,7 +288,7 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
 
 /// Rejects a request if one of its SQL strings begins with a disallowed PRAGMA. Also rejects a request for access to
 /// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
-fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
+pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
     check_pragmas(&sql.statements)?;
     match sql.application_tables {
         true => authorize(caller, Permission::Run),

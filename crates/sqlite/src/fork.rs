@@ -50,6 +50,7 @@ use crate::write::engine::{Engine, StatementFlags, WriterContext};
 use crate::write::transaction::{self, TimedStatement, TransactionRun, TransactionStepOutcome};
 use crate::write::writer::{self, Interrupt};
 
+mod dry_run;
 #[cfg(test)]
 mod tests;
 

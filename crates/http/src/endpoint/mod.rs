@@ -10,6 +10,7 @@ pub(crate) mod changes;
 mod cluster;
 pub(crate) mod console;
 pub(crate) mod debug;
+pub(crate) mod dry_run;
 mod metrics;
 mod sql;
 mod status;

@@ -55,7 +55,7 @@ const JSON_AS_TEXT_MESSAGE: &str = "near \"[\": syntax error; the body looks lik
      Content-Type: application/json";
 
 /// The unparsed statements of a request.
-enum RawStatements {
+pub enum RawStatements {
     /// A JSON body.
     Json(Bytes),
     /// Plain SQL text. An empty string contains no statements.
@@ -324,7 +324,7 @@ fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option
 }
 
 /// Parses the statements of a write request, and determines whether they run in a single transaction.
-fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
+pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
     let mut sql = parse_request(request, source)?;
     let by_default = request.state.options.atomic_requests;
     sql.atomic = request.params.has_flag("transaction") || request.params.atomic().unwrap_or(by_default);

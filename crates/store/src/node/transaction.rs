@@ -15,6 +15,8 @@
 //! * A fork is opened after a linearizable read confirmation, so it contains every previously acknowledged write.
 //! * Once a transaction has ended, it rejects all statements. They never run in autocommit mode instead.
 
+mod dry_run;
+
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

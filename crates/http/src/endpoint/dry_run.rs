@@ -1,0 +1,51 @@
+//! The `dry_run` parameter, which returns the results of a write without changing the database.
+//!
+//! The router sends every request with this parameter here, so an endpoint that does not support dry runs cannot
+//! ignore the parameter and make a real change.
+
+use command::request::RequestKind;
+use hyper::StatusCode;
+
+use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};
+use crate::request::{ApiRequest, Params};
+use crate::response::{self, ApiResponse};
+
+/// The headers of a request that depends on earlier requests.
+const STATE_HEADERS: [&str; 2] = ["x-quorlite-transaction", "x-quorlite-session"];
+
+/// Returns whether the query string requests a dry run.
+pub fn is_requested(params: &Params) -> bool {
+    params.has_flag("dry_run")
+}
+
+/// Builds the response to a request that does not support dry runs.
+pub fn unsupported_response() -> ApiResponse {
+    let text = "dry_run is supported only by /db/execute and /db/request, and not with queue or in a transaction or \
+         session; the request was not executed";
+    ApiResponse::failure(StatusCode::BAD_REQUEST, text)
+}
+
+/// Handles an authorized request for a dry run. `route_path` is the path of the route that matched the request.
+pub async fn handle(request: &mut ApiRequest, route_path: &str) -> ApiResponse {
+    let kind = match route_path {
+        "/db/execute" => RequestKind::Execute,
+        "/db/request" => RequestKind::Request,
+        _ => return unsupported_response(),
+    };
+    if request.params.has_flag("queue") || STATE_HEADERS.iter().any(|name| request.headers.contains_key(*name)) {
+        return unsupported_response();
+    }
+    let source = match request.read_body().await {
+        Ok(body) if kind == RequestKind::Execute && request.is_plain_text() => RawStatements::Text(body),
+        Ok(body) => RawStatements::Json(body),
+        Err(response) => return response,
+    };
+    let sql = match parse_write_request(request, &source) {
+        Ok(sql) => sql,
+        Err(response) => return *response,
+    };
+    match request.service().dry_run(&request.caller, kind, sql).await {
+        Ok(reply) => make_write_response(request.params.style(), &reply, request.caller.started_at, Vec::new()),
+        Err(error) => response::sql_error(request, &error),
+    }
+}

@@ -1,0 +1,37 @@
+//! Dry runs, which return the results of a write request without changing the database.
+
+use std::time::Duration;
+
+use auth::Permission;
+use command::request::{RequestKind, WriteReply, WriteRequest};
+
+use crate::sql::check_request;
+use crate::{Caller, Error, Service, SqlRequest, authorize};
+
+impl Service {
+    /// Executes `sql` in a fork on this node, and ignores its idempotency key. The request is never forwarded, so no
+    /// other node can mistake it for a real write.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the real request would be rejected, or as described for [`store::Node::dry_run`].
+    pub async fn dry_run(&self, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
+        let permission = match kind {
+            RequestKind::Execute => Permission::Execute,
+            _ => Permission::Request,
+        };
+        authorize(caller, permission)?;
+        check_request(caller, &sql)?;
+        self.check_not_restoring()?;
+        let node = &self.backend()?.node;
+        let execution_time_max = match sql.db_timeout_us {
+            0 => Duration::MAX,
+            us => Duration::from_micros(us),
+        };
+        let request = WriteRequest {
+            application_tables: sql.application_tables,
+            ..node.stamp(sql.statements, kind, sql.atomic)
+        };
+        Ok(node.dry_run(request, caller.timeout, execution_time_max).await?)
+    }
+}

@@ -1,0 +1,60 @@
+//! Dry runs, which execute an ordinary write request in a fork and discard its changes.
+//!
+//! A dry run uses the writer's executor instead of the rules of an interactive transaction. For example, it honors
+//! `PRAGMA foreign_keys=OFF` and row count conditions, and it rejects SAVEPOINT, exactly as the real request would.
+
+use std::sync::atomic::Ordering;
+
+use command::request::{WriteReply, WriteRequest};
+
+use crate::disk;
+use crate::error::Error;
+use crate::ffi::vfs::ClockGuard;
+use crate::fork::{Fork, ForkError};
+use crate::limits::{self, MemoryScope};
+use crate::system_tables::ReplicaState;
+use crate::write::engine::{Engine, StatementFlags};
+use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
+
+impl Fork {
+    /// Executes `request` in this fork, which must be unused, and returns the reply that the writer would produce.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the fork is aborted or exceeds a limit. The errors of statements are part of the reply.
+    pub fn dry_run(mut self, request: &WriteRequest) -> Result<WriteReply, ForkError> {
+        // The request can leave settings and TEMP tables behind, so the connection must not be reused.
+        self.has_ended = true;
+        let connection = self.connection.as_ref().ok_or(ForkError::Ended)?;
+        let _memory_scope = MemoryScope::for_read();
+        disk::clear_failure();
+        let reply = self.execute_request(connection.engine(), request);
+        // SQLite may report an abort or a memory limit with any result code, even as the error of a statement.
+        match limits::take_memory_error() {
+            _ if self.snapshot.is_aborted() => Err(ForkError::Aborted),
+            Some(message) => Err(ForkError::LimitExceeded(message)),
+            None => reply.map_err(ForkError::Node),
+        }
+    }
+
+    fn execute_request(&self, engine: Engine<'_>, request: &WriteRequest) -> Result<WriteReply, Error> {
+        let _clock = ClockGuard::bind(request.clock_us);
+        engine.context.allows_savepoints.store(false, Ordering::Relaxed);
+        let settings = engine.context.settings();
+        let mut retry_state = RetryState::default();
+        while !self.snapshot.is_aborted() {
+            let mut state = ReplicaState::default();
+            let executor = EntryExecutor::new(engine, &mut state, request, SavepointPolicy::Always, &self.limits);
+            retry_state = match executor.run(retry_state)? {
+                AttemptOutcome::Done(executed) => return Ok(executed.reply),
+                AttemptOutcome::RolledBack(retry_state) => retry_state,
+                AttemptOutcome::NeedsSavepoints => unreachable!("every statement already ran in a savepoint"),
+            };
+            // A statement such as INSERT OR ROLLBACK has ended the transaction. Like the writer, start over without it.
+            engine.apply_settings(settings)?;
+            engine.run_internal("BEGIN")?;
+            engine.reload_schema(StatementFlags::SCHEMA)?;
+        }
+        Err(Error::Interrupted)
+    }
+}

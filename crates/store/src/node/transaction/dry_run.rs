@@ -1,0 +1,45 @@
+//! Dry runs of write requests. A dry run takes no lock and appends nothing to the log, so any node can serve it.
+
+use std::time::Duration;
+
+use command::request::{SessionCounters, WriteReply, WriteRequest};
+use sqlite::ForkError;
+use tokio::time::Instant;
+
+use crate::database::run_low_priority;
+use crate::error::Error;
+use crate::node::Node;
+use crate::node::transaction::{CancelOnDrop, TransactionMode};
+
+const SNAPSHOT_RELEASED_REASON: &str = "the dry run had to give up its snapshot, because concurrent writes filled the WAL or the node is replacing its \
+     database or stopping; try again when there are fewer writes, or on a copy of the database";
+
+impl Node {
+    /// Executes `request` in a fork that contains every acknowledged write, and discards the changes. `timeout` limits
+    /// the wait for those writes, and `execution_time_max` limits the execution. Dropping the future cancels it.
+    ///
+    /// # Errors
+    ///
+    /// Returns the errors of a linearizable read, or [`Error::TransactionAborted`] if the execution did not finish.
+    pub async fn dry_run(
+        &self,
+        request: WriteRequest,
+        timeout: Duration,
+        execution_time_max: Duration,
+    ) -> Result<WriteReply, Error> {
+        let counters = SessionCounters::default();
+        let mut transaction = (self.begin_transaction(TransactionMode::Concurrent, counters, timeout)).await?;
+        let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
+        let _cancel = CancelOnDrop(Some(fork.handle()));
+        let running = run_low_priority(self.inner.environment.runner, move || fork.dry_run(&request));
+        let reason = match tokio::time::timeout(execution_time_max, running).await {
+            Err(_) => format!("the dry run timed out after {execution_time_max:?}; increase db_timeout"),
+            Ok(executed) => match executed? {
+                Ok(reply) => return Ok(reply),
+                Err(ForkError::Aborted) => SNAPSHOT_RELEASED_REASON.to_owned(),
+                Err(error) => error.to_string(),
+            },
+        };
+        Err(Error::TransactionAborted(reason))
+    }
+}
