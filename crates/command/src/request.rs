@@ -51,6 +51,9 @@ pub struct WriteRequest {
     /// Whether the statements may access the tables in which `quorlite run` stores application files.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
+    /// The settings and counters of the client's session. If absent, the write uses the cluster's.
+    #[prost(message, optional, tag = "12")]
+    pub session: Option<SessionContext>,
 }
 
 /// The HTTP endpoint whose rules a request's statements follow.
@@ -61,6 +64,8 @@ pub enum RequestKind {
     Execute = 0,
     /// `/db/request`: reads return rows and run in the same transaction as the writes.
     Request = 1,
+    /// `/db/query`: reads return rows, and writes are rejected.
+    Query = 2,
 }
 
 /// Converts a write's `db_timeout` to a VM step budget of at least one step.
@@ -82,6 +87,47 @@ pub struct SessionCounters {
     /// `total_changes()`.
     #[prost(sint64, tag = "3")]
     pub total_changes: i64,
+}
+
+/// The part of a client session's state that affects the results of statements.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct SessionContext {
+    /// The counters before the first statement.
+    #[prost(message, required, tag = "1")]
+    pub counters: SessionCounters,
+    /// The settings that the session has changed with a PRAGMA, with one bit for each `sql::Setting`.
+    #[prost(uint32, tag = "2")]
+    pub overridden_settings: u32,
+    /// The values of the overridden settings.
+    #[prost(uint32, tag = "3")]
+    pub enabled_settings: u32,
+}
+
+impl SessionContext {
+    /// Returns the session's value of the setting with this bit, or `None` if the cluster's default applies.
+    pub fn setting(&self, bit: u32) -> Option<bool> {
+        (self.overridden_settings & bit != 0).then_some(self.enabled_settings & bit != 0)
+    }
+}
+
+/// Metadata about a statement, obtained by preparing it without running it.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct StatementDescription {
+    /// The parameter names, including their prefix characters. A plain `?` has an empty name.
+    #[prost(string, repeated, tag = "1")]
+    pub parameters: Vec<String>,
+    /// The names of the result columns.
+    #[prost(string, repeated, tag = "2")]
+    pub names: Vec<String>,
+    /// The declared types of the result columns, in lower case; empty for a column without one.
+    #[prost(string, repeated, tag = "3")]
+    pub types: Vec<String>,
+    /// Whether the statement is an EXPLAIN.
+    #[prost(bool, tag = "4")]
+    pub is_explain: bool,
+    /// Whether the statement is read-only.
+    #[prost(bool, tag = "5")]
+    pub is_readonly: bool,
 }
 
 /// SQL text and its parameters. The text may contain several statements, which run as one unit.
@@ -332,6 +378,9 @@ pub struct StatementResult {
     /// Execution time in SQLite on the responding node, in nanoseconds. It is never part of the replicated state.
     #[prost(uint64, tag = "4")]
     pub elapsed_ns: u64,
+    /// The session's counters after the statement. Present only if the request has a [`SessionContext`].
+    #[prost(message, optional, tag = "12")]
+    pub counters: Option<SessionCounters>,
 }
 
 impl StatementResult {
@@ -339,7 +388,7 @@ impl StatementResult {
     pub fn new(kind: OutcomeKind) -> Self {
         Self {
             kind: Some(kind),
-            elapsed_ns: 0,
+            ..Self::default()
         }
     }
 

@@ -33,6 +33,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/atomic"
         - $ref: "#/components/parameters/queue"
         - $ref: "#/components/parameters/wait"
@@ -78,6 +79,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
       responses: &read
         "200": { $ref: "#/components/responses/Results" }
         "301": { $ref: "#/components/responses/Redirect" }
@@ -112,6 +114,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *read
   /db/transaction:
@@ -257,6 +260,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
       requestBody: { $ref: "#/components/requestBodies/StatementsJson" }
@@ -1069,6 +1073,7 @@ components:
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     linearizable_timeout: { name: linearizable_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
+    session: { name: X-Quorlite-Session, in: header, description: "`new` to start a session, or the value of this header in the session's previous response.", schema: { type: string, pattern: "^[A-Za-z0-9_-]+$" } }
     idempotency_key: { name: Idempotency-Key, in: header, schema: { type: string, pattern: "^[!-~]{1,255}$" } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
   requestBodies:

@@ -255,6 +255,13 @@ impl Body for ResponseBody {
     }
 }
 
+/// The request headers that an allowed origin may send.
+const CORS_REQUEST_HEADERS: &str =
+    "Content-Type, Authorization, Idempotency-Key, X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction";
+
+/// The response headers that scripts from an allowed origin may read.
+const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Session, X-Quorlite-Transaction";
+
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(
     state: &Arc<ApiState>,
@@ -277,6 +284,7 @@ fn handle_request(
     // because a browser sends its saved credentials only after it has been challenged.
     let suppress_challenge =
         request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
+    let is_preflight = request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS) && allow_origin.is_some();
     let mut request = request.map(|body| request::RequestBody::wrap(body, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
         request.extensions_mut().insert(busy.clone());
@@ -284,6 +292,13 @@ fn handle_request(
     Box::pin(async move {
         let response = route::dispatch(Arc::clone(&state), request, client).await;
         let mut response = into_http_response(&state, response, allow_origin);
+        if is_preflight {
+            // Other responses keep rqlite's shorter list, which browsers ignore outside a preflight.
+            let allowed = HeaderValue::from_static(CORS_REQUEST_HEADERS);
+            response
+                .headers_mut()
+                .insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
+        }
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
@@ -324,6 +339,8 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
     );
     if let Some(origin) = allow_origin {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+        let exposed = HeaderValue::from_static(CORS_RESPONSE_HEADERS);
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
     if state
         .options

@@ -15,6 +15,12 @@ mod tests;
 /// Error code for a write that may or may not have taken effect.
 pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 
+/// Error code for a retried write whose idempotency key may have expired. An earlier attempt may have taken effect.
+pub const KEY_EXPIRED: &str = "unknown";
+
+/// Error code for a write that took effect, but whose results are not available.
+pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
+
 /// Error code for a write that definitely did not take effect.
 pub const NOT_APPENDED: &str = "not_appended";
 

@@ -5,8 +5,8 @@
 //! not depend on HTTP, JSON or sockets.
 //!
 //! ```text
-//!  front end ──► Service ──► route ─┬─ runs on this node ──► sql, read, transfer ──► store
-//!                                   └─ runs on the leader ──► Peers ══ network ══► the leader's Service
+//!  front end ──► Session ──► Service ──► route ─┬─ runs on this node ──► sql, read, transaction ──► store
+//!                                               └─ runs on the leader ──► Peers ══ network ══► the leader's Service
 //! ```
 //!
 //! Invariants:
@@ -23,6 +23,7 @@ pub mod operation;
 pub mod queue;
 pub mod read;
 pub mod route;
+pub mod session;
 pub mod sql;
 #[cfg(any(test, debug_assertions))]
 pub mod testing;
@@ -52,15 +53,15 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Sessions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
+pub use crate::error::{Error, FailureKind, KEY_EXPIRED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
 pub use command::request::ReadLevel;
 pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
+pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
-pub use sqlite::{StatementDescription, reply_bytes};
 pub use store::error::WriteOutcome;
 
 /// The release version reported to clients and operators.

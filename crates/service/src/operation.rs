@@ -13,7 +13,7 @@ use std::time::Duration;
 use auth::{Credentials, Permission};
 use bytes::Bytes;
 use command::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
-use command::request::{IdempotencyKey, ReadLevel, Statement, WriteReply};
+use command::request::{IdempotencyKey, ReadLevel, SessionContext, Statement, WriteReply};
 use store::Node;
 use store::member::{NodeId, RemovalPolicy, SkipCheck};
 use store::node::load::LoadRequest;
@@ -157,6 +157,9 @@ pub struct SqlRequest {
     /// Whether the statements may access the tables used by `quorlite run`.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
+    /// The settings and counters of the client's session. If absent, the statements use the cluster's.
+    #[prost(message, optional, tag = "12")]
+    pub session: Option<SessionContext>,
 }
 
 /// The consistency requirements of a read.

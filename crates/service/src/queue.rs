@@ -60,10 +60,6 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay between attempts to send a batch.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Error code for a write that was applied, but whose results cannot be returned, e.g. because a retry arrived after
-/// the stored reply was discarded.
-pub(crate) const REPLY_NOT_KEPT: &str = "reply_not_kept";
-
 /// A node's write queue.
 pub struct WriteQueue {
     /// The queue's configuration.
@@ -449,7 +445,7 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         return Ok(QueueResult::Applied(reply.index));
     };
     match failure.code.as_str() {
-        REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
+        crate::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
         NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
         OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
         _ => Ok(QueueResult::Failed {

@@ -40,7 +40,6 @@ use crate::error::{Error, FailureKind};
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
 use crate::read::{self, ResultEncoder};
 use crate::sql::into_reply;
-use crate::transaction::aborted_error;
 use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, authorize};
 
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
@@ -87,6 +86,9 @@ impl Service {
     }
 
     /// Runs an operation on the node `id`, which owns the operation's transaction. Does not retry.
+    ///
+    /// Without a response from that node, the outcome is unknown even if this request was never delivered, because an
+    /// earlier request may have committed the transaction.
     async fn run_on_node(
         &self,
         backend: &Backend,
@@ -105,23 +107,16 @@ impl Service {
         }
         let members = backend.node.members();
         let Some(member) = members.into_iter().find(|member| member.peer.id == id) else {
-            return Err(aborted_error(
-                "the node that owns the transaction is no longer a cluster member",
-            ));
+            let text = "the node that owns the transaction is no longer a cluster member";
+            return Err(Error::new(FailureKind::Unknown, text));
         };
         forwarded.credentials = caller.identity.credentials().cloned();
         forwarded.timeout_ms = u64::try_from(caller.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
         let deadline = Instant::now() + caller.timeout;
         let result = backend.peers.forward(&member.peer, forwarded, 0, deadline).await;
         let response = result.map_err(|error| {
-            let kind = match error {
-                PeerError::Unreachable { .. } | PeerError::Rejected { .. } => FailureKind::NotAppended,
-                PeerError::NoResponse { .. } | PeerError::InvalidResponse(_) => FailureKind::Unknown,
-            };
-            Error::new(
-                kind,
-                format!("request to the node that owns the transaction failed: {error}"),
-            )
+            let text = format!("request to the node that owns the transaction failed: {error}");
+            Error::new(FailureKind::Unknown, text)
         })??;
         Ok(Served {
             response,

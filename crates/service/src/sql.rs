@@ -34,7 +34,7 @@ pub fn reply_without_results(index: u64) -> WriteReply {
          do not retry the request; use a query to read the rows";
     WriteReply {
         index,
-        ..WriteReply::failed(text, crate::queue::REPLY_NOT_KEPT)
+        ..WriteReply::failed(text, crate::REPLY_NOT_KEPT)
     }
 }
 
@@ -45,12 +45,8 @@ impl Service {
     ///
     /// [`Error::outcome`] reports whether the statements may have taken effect.
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
-        authorize(caller, Permission::Execute)?;
-        check_request(caller, &sql)?;
-        let mut forwarded = Operation::Execute(sql).into();
-        self.run(caller, &mut forwarded, RowEncoder::default)
-            .await?
-            .try_map(into_reply)
+        let served = self.run_statements(caller, RequestKind::Execute, sql, RowEncoder::default);
+        served.await?.try_map(into_reply)
     }
 
     /// Runs read statements, and encodes their results with an encoder created by `encoder`. If this function fails,
@@ -61,32 +57,31 @@ impl Service {
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<ResponseBody>, Error> {
-        authorize(caller, Permission::Query)?;
-        check_request(caller, &sql)?;
-        check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
-        let mut forwarded = Operation::Query(sql).into();
-        self.run(caller, &mut forwarded, encoder).await?.try_map(into_body)
+        let served = self.run_statements(caller, RequestKind::Query, sql, encoder);
+        served.await?.try_map(into_body)
     }
 
-    /// Runs a mix of reads and writes. If all statements are reads, they bypass the log and the response is an
-    /// [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`]. Returns the same errors
-    /// as [`Self::execute`].
-    pub async fn request<E: ResultEncoder>(
+    /// Runs statements under the rules of `kind`. If all statements are reads and `kind` allows it, they bypass the log
+    /// and the response is an [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`].
+    /// Returns the same errors as [`Self::execute`].
+    pub(crate) async fn run_statements<E: ResultEncoder>(
         &self,
         caller: &Caller,
+        kind: RequestKind,
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<OperationResponse>, Error> {
-        authorize(caller, Permission::Request)?;
+        let (permission, operation): (_, fn(SqlRequest) -> Operation) = match kind {
+            RequestKind::Execute => (Permission::Execute, Operation::Execute),
+            RequestKind::Request => (Permission::Request, Operation::Request),
+            RequestKind::Query => (Permission::Query, Operation::Query),
+        };
+        authorize(caller, permission)?;
         check_request(caller, &sql)?;
-        let mut forwarded = Operation::Request(sql).into();
-        let served = self.run(caller, &mut forwarded, encoder).await?;
-        served.try_map(|response| match response {
-            OperationResponse::Reply(_) | OperationResponse::Body(_) => Ok(response),
-            OperationResponse::Transaction(_) => {
-                Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
-            }
-        })
+        if kind == RequestKind::Query {
+            check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
+        }
+        self.run(caller, &mut operation(sql).into(), encoder).await
     }
 
     /// Runs the statements of `operation` on this node.
@@ -125,6 +120,7 @@ impl Service {
             },
             key: sql.key.take(),
             application_tables: sql.application_tables,
+            session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         });
         match backend.node.write_prepared(&prepared, caller.timeout).await {
@@ -161,6 +157,7 @@ impl Service {
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 application_tables: sql.application_tables,
+                session: sql.session.unwrap_or_default(),
             },
             statements: mem::take(&mut sql.statements),
             index: confirmed.index,

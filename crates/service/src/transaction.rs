@@ -30,7 +30,8 @@ use std::{fmt, mem};
 use auth::Permission;
 use command::entry::AbortTransaction;
 use command::request::{
-    ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementResult,
+    ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementDescription,
+    StatementResult,
 };
 use command::rows::RowEncoder;
 use net::BoxFuture;
@@ -166,6 +167,17 @@ impl SessionMode {
     }
 }
 
+impl From<sql::BeginMode> for SessionMode {
+    fn from(mode: sql::BeginMode) -> Self {
+        match mode {
+            sql::BeginMode::Deferred => Self::Deferred,
+            sql::BeginMode::Immediate => Self::Write,
+            sql::BeginMode::Concurrent => Self::Concurrent,
+            sql::BeginMode::ReadOnly => Self::Read,
+        }
+    }
+}
+
 impl From<SessionMode> for transaction::TransactionMode {
     fn from(mode: SessionMode) -> Self {
         match mode {
@@ -217,10 +229,12 @@ pub struct TransactionStatements {
     /// The statements.
     #[prost(message, repeated, tag = "2")]
     pub statements: Vec<Statement>,
-    /// Whether the statements follow the rules of `/db/execute` or `/db/request`, which determines the form of the
-    /// results.
+    /// The endpoint whose rules the statements follow, which determines the form of the results.
     #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
+    /// A statement to describe. If present, no statements are run.
+    #[prost(string, optional, tag = "12")]
+    pub describe: Option<String>,
 }
 
 /// A request to commit or roll back a transaction.
@@ -237,7 +251,8 @@ pub struct EndTransaction {
 /// The response to a request within a transaction.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionReply {
-    /// The token for the next request. Earlier tokens for the same transaction remain valid.
+    /// The token for the next request. Earlier tokens for the same transaction remain valid. `None` if the transaction
+    /// has ended, e.g. because of `INSERT OR ROLLBACK`.
     #[prost(message, optional, tag = "1")]
     pub token: Option<TransactionToken>,
     /// The result of each statement, in order.
@@ -249,6 +264,10 @@ pub struct TransactionReply {
     /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` after the request.
     #[prost(message, optional, tag = "4")]
     pub counters: Option<SessionCounters>,
+    /// The description that [`TransactionStatements::describe`] requested. `None` if the description does not depend on
+    /// the transaction.
+    #[prost(message, optional, tag = "12")]
+    pub description: Option<StatementDescription>,
 }
 
 /// A node's open transactions, and the outcomes of recently finished transactions.
@@ -319,7 +338,7 @@ impl TransactionEnd {
     }
 }
 
-pub(crate) fn aborted_error(reason: &str) -> Error {
+fn aborted_error(reason: &str) -> Error {
     let text = format!("transaction has ended: {reason}");
     Error::new(FailureKind::TransactionAborted, text)
 }
@@ -493,8 +512,46 @@ impl Service {
             token,
             statements,
             kind: kind.into(),
+            describe: None,
         };
-        self.run_on_owner(caller, Operation::Transact(statements)).await
+        self.transact_on_owner(caller, statements).await
+    }
+
+    /// Describes `statement` against the schema that a transaction sees. Returns `None` if a reader can describe the
+    /// statement instead, e.g. because the transaction has not run a statement yet.
+    pub(crate) async fn describe_in_transaction(
+        &self,
+        caller: &Caller,
+        token: TransactionToken,
+        statement: &str,
+    ) -> Result<Option<StatementDescription>, Error> {
+        authorize_transaction(caller, token.required_permission())?;
+        let request = TransactionStatements {
+            token,
+            describe: Some(statement.to_owned()),
+            ..TransactionStatements::default()
+        };
+        Ok(self.transact_on_owner(caller, request).await?.response.description)
+    }
+
+    /// Runs `request` on the node that owns its transaction. If that node has failed, restarted or left the cluster,
+    /// aborts the transaction through the log, so that the client receives the same error in each case.
+    async fn transact_on_owner(
+        &self,
+        caller: &Caller,
+        request: TransactionStatements,
+    ) -> Result<Served<TransactionReply>, Error> {
+        let token = request.token;
+        match self.run_on_owner(caller, Operation::Transact(request)).await {
+            Err(lost) if lost.kind() == FailureKind::Unknown => {
+                Err(match self.abort_through_log(caller, token).await {
+                    Ok(_) => aborted_error(&lost.message),
+                    Err(committed) if committed.kind() == FailureKind::TransactionCommitted => committed,
+                    Err(_) => lost,
+                })
+            }
+            served => served,
+        }
     }
 
     /// Commits a transaction. A retry on any node returns the same outcome, for as long as the cluster stores the
@@ -557,7 +614,7 @@ impl Service {
     async fn resolve_outcome(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         if is_read_only(token.id()) {
             // A read-only transaction has no log entry, and read-only users must not be able to append one.
-            return Err(not_open_error(None));
+            return Err(aborted_error("its node is unavailable or has restarted"));
         }
         let caller = Caller {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
@@ -665,30 +722,37 @@ impl Service {
         let Some(transaction) = guard.as_mut() else {
             return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
         };
-        let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
-        match running.await {
-            Ok(results) => {
-                session.reset_idle_timer();
-                let mut token = request.token;
-                token.since_index = backend.node.applied();
-                Ok(TransactionReply {
-                    token: Some(token),
-                    results,
-                    counters: Some(transaction.counters()),
-                    index: 0,
-                })
+        let mut reply = TransactionReply::default();
+        let ran = match &request.describe {
+            Some(statement) => match transaction.describe(statement.clone()).await {
+                Ok(described) => described.transpose().map_err(Error::from),
+                Err(error) => Err(error.into()),
             }
-            Err(error) => {
-                session.reset_idle_timer();
-                let is_aborted = transaction.abort_reason().is_some();
-                let error = Error::from(error);
-                if is_aborted || is_rolled_back(&error) {
-                    guard.take();
-                    self.0.sessions.record_end(id, TransactionEnd::Failed(error.clone()));
-                }
-                Err(error)
+            .map(|description| reply.description = description),
+            None => {
+                let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
+                let results = running.await.map_err(Error::from);
+                results.map(|results| reply.results = results)
             }
-        }
+        };
+        session.reset_idle_timer();
+        reply.counters = Some(transaction.counters());
+        let end_error = match (&ran, transaction.abort_reason()) {
+            (Err(error), _) if is_rolled_back(error) => error.clone(),
+            (_, Some(reason)) => aborted_error(&reason),
+            (_, None) => {
+                reply.token = Some(TransactionToken {
+                    since_index: backend.node.applied(),
+                    ..request.token
+                });
+                return ran.map(|()| reply);
+            }
+        };
+        guard.take();
+        self.0
+            .sessions
+            .record_end(id, TransactionEnd::Failed(end_error.clone()));
+        ran.map(|()| reply).map_err(|_| end_error)
     }
 
     /// Commits a transaction that this node owns. The future is boxed because it is recursive: if this node is not the
@@ -853,7 +917,8 @@ async fn lock_transaction<'s>(
 fn not_open_error(end: Option<TransactionEnd>) -> Error {
     match end {
         Some(end) => end.into_error(),
-        None => aborted_error(
+        None => Error::new(
+            FailureKind::Unknown,
             "the node that owned the transaction has restarted, or the transaction ended so long ago that its \
              outcome is no longer cached",
         ),

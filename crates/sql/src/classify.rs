@@ -105,6 +105,11 @@ impl Setting {
             .find(|setting| setting.name().eq_ignore_ascii_case(name))
     }
 
+    /// Returns the bit that stands for this setting in a set of settings. The bits are stored in log entries.
+    pub fn bit(self) -> u32 {
+        1 << self as u32
+    }
+
     /// Returns the name of the PRAGMA.
     pub fn name(self) -> &'static str {
         match self {

@@ -28,7 +28,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use command::request::{RequestKind, SessionCounters, Statement, StatementResult};
+use command::request::{RequestKind, SessionCounters, Statement, StatementDescription, StatementResult};
 use command::rows::CellRef;
 use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
@@ -43,8 +43,10 @@ use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
 use crate::limits::{self, MemoryScope};
 use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
+use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
 use crate::system_tables;
+use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::{EnabledSettings, Setting};
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
 use crate::write::transaction::{self, TimedStatement, TransactionRun, TransactionStepOutcome};
@@ -576,6 +578,32 @@ impl Fork {
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         self.has_ended = outcome.as_ref().map_or(true, |result| result.ended_transaction);
         outcome
+    }
+
+    /// Describes the first statement of `text` against the fork's schema. Returns `None` for a PRAGMA, which does not
+    /// depend on the schema and must not be prepared here, because preparing a PRAGMA can already carry it out.
+    pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
+        let verb = sql::tokenize(text).find(|word| !sql::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
+        let connection = self
+            .connection
+            .as_ref()
+            .filter(|_| !verb.eq_ignore_ascii_case("PRAGMA"))?;
+        let memory_scope = MemoryScope::for_read();
+        let described = match connection.engine().prepare(text) {
+            Ok((statement, ..)) => Ok(statement.map_or_else(StatementDescription::default, |mut statement| {
+                let is_readonly = statement.is_readonly() || statement.is_explain();
+                StatementDescription {
+                    is_readonly,
+                    ..describe_prepared(&mut statement)
+                }
+            })),
+            // Quorlite carries out libSQL's ALTER COLUMN itself, because SQLite cannot parse it.
+            Err(_) if AlterColumn::parse(text).is_some() => Ok(StatementDescription::default()),
+            Err(error) => Err(connection.context.take_denial_reason().map_or(error, SqlError::new)),
+        };
+        let described = described.map_err(|error| limits::take_memory_error().map_or(error, SqlError::new));
+        connection.cached_connection.reserve_retained_memory(&memory_scope);
+        Some(described)
     }
 
     /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an

@@ -52,7 +52,7 @@ pub use crate::fork::{
 };
 pub use crate::generations::{Generation, GenerationStore, PendingGeneration};
 pub use crate::open::{DatabaseOptions, SqlLimits};
-pub use crate::read::authorizer::{ForbiddenStatement, SqlClass, StatementDescription};
+pub use crate::read::authorizer::{ForbiddenStatement, SqlClass};
 pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};
 pub use crate::read::reader::{MonotonicClock, QueryCancelToken, QueryOptions, Reader};
 pub use crate::system_tables::ReplicaState;

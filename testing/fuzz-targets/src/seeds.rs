@@ -432,6 +432,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         qualify_columns: true,
         timings: true,
         application_tables: true,
+        session: None,
     };
     let load = operation::FinishLoadRequest {
         load_id: 5,
@@ -523,6 +524,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
             ..ClientKey::default()
         }))),
         application_tables: false,
+        session: None,
     };
     let load = LoadEntry {
         load_id: 5,

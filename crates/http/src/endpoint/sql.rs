@@ -1,9 +1,8 @@
 //! The SQL endpoints: `/db/execute` for writes, `/db/query` for reads, `/db/request` for a mix of both, and `/db/sql`
 //! for syntax checks.
 //!
-//! A handler parses the body into statements, passes them to the `service` crate, and encodes the results as JSON. If
-//! the request carries a transaction token, its statements run in the interactive transaction that the token
-//! identifies.
+//! A handler parses the body into statements, passes them to a [`Session`], and encodes the results as JSON. The
+//! request's headers determine the session's state, e.g. the interactive transaction that the statements run in.
 
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
@@ -16,9 +15,10 @@ use hyper::{Method, StatusCode};
 use service::counters::{add, increment};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
+use service::session::{Session, SessionState, SqlResponse};
 use service::{
-    Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, OperationResponse, Permission, ReadConsistency, ReadLevel,
-    SqlRequest, SyntaxCheck,
+    Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest,
+    SyntaxCheck,
 };
 use sql::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
@@ -54,6 +54,9 @@ pub const INVALID_UTF8_MESSAGE: &str = "string field contains invalid UTF-8";
 const JSON_AS_TEXT_MESSAGE: &str = "near \"[\": syntax error; the body looks like JSON, but Content-Type: text/plain means plain SQL; send \
      Content-Type: application/json";
 
+const KEY_IN_TRANSACTION_MESSAGE: &str = "an idempotency key has no effect inside a transaction; if you do not receive a response, roll back and retry \
+     the transaction";
+
 /// The unparsed statements of a request.
 enum RawStatements {
     /// A JSON body.
@@ -64,11 +67,11 @@ enum RawStatements {
 
 async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.executions);
-    let transaction = match transaction::parse_optional_token(request) {
-        Ok(transaction) => transaction,
+    let state = match transaction::parse_session(request) {
+        Ok(state) => state,
         Err(response) => return *response,
     };
-    if request.params.has_flag("queue") && transaction.is_none() {
+    if request.params.has_flag("queue") && state == SessionState::default() {
         return Box::pin(execute_queued(request)).await;
     }
     let source = match request.read_body().await {
@@ -84,28 +87,7 @@ async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
         &request.service().counters().requests.execute_stmts_rx,
         sql.statements.len(),
     );
-    if let Some(token) = transaction {
-        return Box::pin(transaction::run_in_transaction(
-            request,
-            token,
-            sql,
-            RequestKind::Execute,
-        ))
-        .await;
-    }
-    let warnings = pragma_warnings(request, &sql.statements);
-    match request.service().execute(&request.caller, sql).await {
-        Ok(served) => {
-            let response = make_write_response(
-                request.params.style(),
-                &served.response,
-                request.caller.started_at,
-                warnings,
-            );
-            with_served_by(request, response, served.served_by.as_deref())
-        }
-        Err(error) => error_response(request, &error),
-    }
+    run_in_session(request, state, RequestKind::Execute, sql).await
 }
 
 async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
@@ -120,25 +102,29 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::parse_optional_token(request) {
-        Ok(None) => {}
-        Ok(Some(_)) if sql.statements.iter().any(looks_like_write) => {
-            return ApiResponse::failure(StatusCode::BAD_REQUEST, WRITE_SENT_TO_QUERY_ENDPOINT);
-        }
-        Ok(Some(token)) => {
-            return Box::pin(transaction::run_in_transaction(
-                request,
-                token,
-                sql,
-                RequestKind::Request,
-            ))
-            .await;
-        }
-        Err(response) => return *response,
+    match transaction::parse_session(request) {
+        Ok(state) => run_in_session(request, state, RequestKind::Query, sql).await,
+        Err(response) => *response,
     }
-    let (style, began) = (request.params.style(), request.caller.started_at);
-    let warnings = pragma_warnings(request, &sql.statements);
-    let wants_visible_index = request.params.has_flag("visible_index");
+}
+
+/// Runs a request's statements in the session whose state is `state`, and builds the response.
+async fn run_in_session(
+    request: &ApiRequest,
+    state: SessionState,
+    kind: RequestKind,
+    mut sql: SqlRequest,
+) -> ApiResponse {
+    let is_in_transaction = state.transaction().is_some();
+    if is_in_transaction && sql.key.is_some() {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
+    }
+    let warnings = match is_in_transaction || transaction::has_session(request) {
+        true => Vec::new(),
+        false => pragma_warnings(request, &sql.statements),
+    };
+    let wants_visible_index =
+        kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
     if wants_visible_index && request.caller.identity.tables().is_some() {
         let text = "visible_index is not available to users who are restricted to specific tables; use the raft_index \
              of a strong read instead";
@@ -150,27 +136,30 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         sql.statements.insert(0, Statement::new(VISIBLE_INDEX_QUERY));
         sql.atomic = true;
     }
+    let (style, began) = (request.params.style(), request.caller.started_at);
+    let shape = match kind {
+        RequestKind::Query => ElementShape::Query,
+        RequestKind::Execute | RequestKind::Request => ElementShape::Mixed,
+    };
     let make_encoder = || {
-        let encoder = JsonRowEncoder::new(style, ElementShape::Query, began).with_warnings(warnings.clone());
-        if wants_visible_index {
-            encoder.with_visible_index()
-        } else {
-            encoder
+        let encoder = JsonRowEncoder::new(style, shape, began).with_warnings(warnings.clone());
+        match wants_visible_index {
+            true => encoder.with_visible_index(),
+            false => encoder,
         }
     };
-    match request.service().query(&request.caller, sql, make_encoder).await {
-        Ok(served) => with_served_by(request, ApiResponse::json(served.response), served.served_by.as_deref()),
+    let mut session = Session::resume(request.service(), &request.caller, state);
+    let response = match session.run(kind, sql, make_encoder).await {
+        Ok(served) => {
+            let response = match served.response {
+                SqlResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
+                SqlResponse::Rows(body) => ApiResponse::json(body),
+            };
+            with_served_by(request, response, served.served_by.as_deref())
+        }
         Err(error) => error_response(request, &error),
-    }
-}
-
-const WRITE_SENT_TO_QUERY_ENDPOINT: &str =
-    "attempt to change database via query operation: inside a transaction, send writes to /db/execute or /db/request";
-
-/// Checks whether a statement starts with a keyword that indicates a write.
-fn looks_like_write(statement: &Statement) -> bool {
-    const WRITE_KEYWORDS: [&str; 7] = ["insert", "replace", "update", "delete", "create", "drop", "alter"];
-    sql::begins_with(&statement.sql, &WRITE_KEYWORDS)
+    };
+    transaction::with_session_headers(request, response, &session.state)
 }
 
 /// Parses the queries of a read request. They come from the `q` parameter of a GET request, and from the body
@@ -208,35 +197,9 @@ async fn handle_mixed_request(request: &mut ApiRequest) -> ApiResponse {
         &request.service().counters().requests.request_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::parse_optional_token(request) {
-        Ok(None) => {}
-        Ok(Some(token)) => {
-            return Box::pin(transaction::run_in_transaction(
-                request,
-                token,
-                sql,
-                RequestKind::Request,
-            ))
-            .await;
-        }
-        Err(response) => return *response,
-    }
-    let warnings = pragma_warnings(request, &sql.statements);
-    let (style, began) = (request.params.style(), request.caller.started_at);
-    let make_encoder = || JsonRowEncoder::new(style, ElementShape::Mixed, began).with_warnings(warnings.clone());
-    match request.service().request(&request.caller, sql, make_encoder).await {
-        Ok(served) => {
-            let response = match served.response {
-                OperationResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
-                OperationResponse::Body(body) => ApiResponse::json(body),
-                OperationResponse::Transaction(_) => unreachable!(
-                    "only a request to begin a transaction returns a transaction response, and this request \
-                     executes SQL"
-                ),
-            };
-            with_served_by(request, response, served.served_by.as_deref())
-        }
-        Err(error) => error_response(request, &error),
+    match transaction::parse_session(request) {
+        Ok(state) => run_in_session(request, state, RequestKind::Request, sql).await,
+        Err(response) => *response,
     }
 }
 
@@ -371,6 +334,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         qualify_columns: request.params.has_flag("qualify_columns"),
         timings: request.params.has_flag("timings"),
         application_tables: request.params.has_flag("run"),
+        session: None,
     })
 }
 

@@ -1,4 +1,4 @@
-//! Interactive transactions, which span several requests.
+//! Sessions and interactive transactions, which span several requests.
 //!
 //! `/db/transaction` begins a transaction and returns a token. Later requests send the token in a header.
 //!
@@ -7,14 +7,18 @@
 //!  POST /db/execute, /db/query, /db/request   with X-Quorlite-Transaction: TOKEN
 //!  POST /db/transaction/commit, /rollback     with X-Quorlite-Transaction: TOKEN
 //! ```
+//!
+//! A client that needs all of a SQLite connection's state, such as the shell, sends `X-Quorlite-Session: new` instead.
+//! It can then send BEGIN, SAVEPOINT and PRAGMAs as ordinary statements, and copies that header from each response to
+//! its next request. A response also has the transaction header if a transaction is open.
 
 use bytes::Bytes;
-use command::request::{OutcomeKind, RequestKind, StatementResult, WriteCounters, WriteReply};
 use hyper::StatusCode;
-use hyper::header::HeaderName;
+use hyper::header::{HeaderName, HeaderValue};
 use serde::Deserialize;
-use service::transaction::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
-use service::{Error, FailureKind, Permission, Served, SqlRequest};
+use service::session::SessionState;
+use service::transaction::{BeginTransaction, SessionMode, TransactionToken};
+use service::{Error, FailureKind, Permission};
 
 use crate::endpoint::{POST, sql};
 use crate::json::writer::{JsonWriter, Pretty};
@@ -34,12 +38,12 @@ pub const ROUTES: &[ApiRoute] = &[
 /// The header that carries the transaction token.
 static TRANSACTION_HEADER: HeaderName = HeaderName::from_static("x-quorlite-transaction");
 
+/// The header that carries the state of a session.
+static SESSION_HEADER: HeaderName = HeaderName::from_static("x-quorlite-session");
+
 /// The error message for an invalid `/db/transaction` body.
 const INVALID_BEGIN_BODY_MESSAGE: &str = "expected {\"mode\": MODE}, where MODE is deferred (the default), write, concurrent or read, and optionally \
      \"foreign_keys\": true or false";
-
-const KEY_IN_TRANSACTION_MESSAGE: &str = "an idempotency key has no effect inside a transaction; if you do not receive a response, roll back and retry \
-     the transaction";
 
 /// The body of a `/db/transaction` request.
 #[derive(Debug, Default, Deserialize)]
@@ -125,86 +129,39 @@ fn parse_required_token(request: &ApiRequest) -> Result<TransactionToken, Box<Ap
     token.map_err(|error| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error)))
 }
 
-/// Returns the request's transaction token if it has one, or an error response if the token is malformed.
-pub fn parse_optional_token(request: &ApiRequest) -> Result<Option<TransactionToken>, Box<ApiResponse>> {
-    if !request.headers.contains_key(&TRANSACTION_HEADER) {
-        return Ok(None);
-    }
-    parse_required_token(request).map(Some)
-}
-
-/// Runs statements in the interactive transaction identified by `token`, and returns results in the format of
-/// `/db/execute` or `/db/request`. A request that consists of a single COMMIT or ROLLBACK ends the transaction.
-pub async fn run_in_transaction(
-    request: &ApiRequest,
-    token: TransactionToken,
-    sql: SqlRequest,
-    kind: RequestKind,
-) -> ApiResponse {
-    if sql.key.is_some() {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
-    }
-    let statements = sql.statements;
-    let (service, caller) = (request.service(), &request.caller);
-    let only = match statements.as_slice() {
-        [only] => parse_transaction_end(&only.sql),
-        _ => None,
-    };
-    let result = match only {
-        Some(TransactionEnd::Commit) => service.commit(caller, token).await.map(with_empty_result),
-        Some(TransactionEnd::Rollback) => {
-            let rolled_back = service.rollback(caller, token).await;
-            rolled_back.map(|outcome| {
-                with_empty_result(Served {
-                    response: outcome,
-                    served_by: None,
-                })
-            })
+/// Returns the session that `request` continues. Without the `X-Quorlite-Session` header, the session ends with the
+/// request. Returns an error response if a header is malformed.
+pub fn parse_session(request: &ApiRequest) -> Result<SessionState, Box<ApiResponse>> {
+    let mut state = match request.headers.get(&SESSION_HEADER).map(HeaderValue::to_str) {
+        None => SessionState::default(),
+        Some(Ok("new")) => SessionState::new_connection(),
+        Some(text) => {
+            let state = text.unwrap_or_default().parse::<SessionState>();
+            state.map_err(|error| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error)))?
         }
-        None => service.transact(caller, token, statements, kind).await,
     };
-    match result {
-        Ok(Served {
-            response: outcome,
-            served_by: leader,
-        }) => {
-            let reply = WriteReply {
-                outcomes: outcome.results,
-                index: outcome.index,
-                error: None,
-            };
-            let response =
-                sql::make_write_response(request.params.style(), &reply, request.caller.started_at, Vec::new());
-            sql::with_served_by(request, response, leader.as_deref())
-        }
-        Err(error) => response::sql_error(request, &error),
+    if request.headers.contains_key(&TRANSACTION_HEADER) {
+        state.set_transaction(Some(parse_required_token(request)?));
     }
+    Ok(state)
 }
 
-/// A statement that ends a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TransactionEnd {
-    Commit,
-    Rollback,
+/// If `request` belongs to a session, adds the headers that the client must send with its next request.
+pub fn with_session_headers(request: &ApiRequest, mut response: ApiResponse, state: &SessionState) -> ApiResponse {
+    if has_session(request) {
+        let token = state
+            .transaction()
+            .map(|token| (&TRANSACTION_HEADER, token.to_string()));
+        for (name, text) in [(&SESSION_HEADER, state.to_string())].into_iter().chain(token) {
+            // Both values are Base64 or hexadecimal, so they are valid header values.
+            let header = HeaderValue::try_from(text).ok().map(|value| (name.clone(), value));
+            response.headers.get_or_insert_default().extend(header);
+        }
+    }
+    response
 }
 
-/// Parses `text` as a single COMMIT or ROLLBACK statement. Returns `None` for anything else.
-fn parse_transaction_end(text: &str) -> Option<TransactionEnd> {
-    let mut words = ::sql::tokenize(text);
-    let ending = match words.next()?.to_ascii_uppercase().as_str() {
-        "COMMIT" | "END" => TransactionEnd::Commit,
-        "ROLLBACK" => TransactionEnd::Rollback,
-        _ => return None,
-    };
-    words.accept("transaction");
-    while words.accept(";") {}
-    words.next().is_none().then_some(ending)
-}
-
-/// Replaces the results in `served` with one empty result, which represents the COMMIT or ROLLBACK statement that ended
-/// the transaction.
-fn with_empty_result(mut served: Served<TransactionReply>) -> Served<TransactionReply> {
-    let nothing = OutcomeKind::Changes(WriteCounters::default());
-    served.response.results = vec![StatementResult::new(nothing)];
-    served
+/// Returns whether `request` belongs to a session that outlasts it.
+pub fn has_session(request: &ApiRequest) -> bool {
+    request.headers.contains_key(&SESSION_HEADER)
 }

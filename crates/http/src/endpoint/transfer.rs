@@ -198,12 +198,13 @@ const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.loads);
-    if !matches!(transaction::parse_optional_token(request), Ok(None)) {
-        let text = "a load cannot be part of a transaction, because loads commit separately";
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
-    }
+    let session = match transaction::parse_session(request) {
+        Ok(session) if session.transaction().is_none() => session,
+        Ok(_) => return *bad_request("a load cannot be part of a transaction, because loads commit separately"),
+        Err(response) => return *response,
+    };
     let mut chunks = ChunkReader::new(request.body.take());
-    let response = load_from_body(request, &mut chunks)
+    let response = load_from_body(request, &mut chunks, &session.pragmas().concat())
         .await
         .unwrap_or_else(|response| *response);
     // Read and discard the rest of the body, so that a client that is still sending receives the response. Skip this if
@@ -215,7 +216,12 @@ async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
 }
 
 /// Replicates the request body to all nodes in chunks, and then makes every node load the uploaded data.
-async fn load_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<ApiResponse, Box<ApiResponse>> {
+/// `pragmas` contains the statements that apply the session's settings to a SQL dump.
+async fn load_from_body(
+    request: &ApiRequest,
+    chunks: &mut ChunkReader,
+    pragmas: &str,
+) -> Result<ApiResponse, Box<ApiResponse>> {
     let to_response = |error| Box::new(response::operation_error(request, "", &error));
     let mut load = request
         .service()
@@ -223,7 +229,7 @@ async fn load_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Resul
         .await
         .map_err(to_response)?;
     check_disk_space(request)?;
-    let Some(first) = chunks.next().await? else {
+    let Some(mut first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
     if first.starts_with(GZIP_MAGIC) {
@@ -238,6 +244,9 @@ async fn load_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Resul
     };
     if form == LoadFormat::File {
         check_no_application_files(request).await?;
+    } else if !pragmas.is_empty() {
+        // Add the session's settings to the first line, so that the line numbers in error messages stay the same.
+        first = [pragmas.as_bytes(), &first].concat().into();
     }
     match append_chunks(request, &mut load, first, chunks, form).await {
         Ok(key) => {

@@ -8,7 +8,7 @@
 //! ```
 
 use base64::Engine;
-use command::request::{Parameter, Value};
+use command::request::Value;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -18,7 +18,9 @@ use service::read::run_cpu_bound;
 
 use crate::endpoint::console::HOME_PATH;
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::libsql::message::{self, BASE64, CursorBody, ExecuteBody, HranaProtocolError, HranaStatement, SqlSource};
+use crate::libsql::message::{
+    self, Arguments, BASE64, CursorBody, ExecuteBody, HranaProtocolError, HranaStatement, SqlSource,
+};
 use crate::libsql::results::{HranaError, ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::{JSON_CONTENT_TYPE, ok_response, protocol_error_response};
@@ -129,28 +131,22 @@ impl PlainStatement {
             Self::Text(text) => (text, None),
             Self::WithParameters { q, params } => (q, params),
         };
-        let parameters = match params {
-            None | Some(Json::Null) => Vec::new(),
+        let mut arguments = Arguments::default();
+        match params {
+            None | Some(Json::Null) => {}
             Some(Json::Array(values)) => {
-                let values = values
-                    .iter()
-                    .map(|value| Ok(Parameter::positional(parse_plain_value(value)?)));
-                values.collect::<Result<_, HranaProtocolError>>()?
+                arguments.positional = values.iter().map(parse_plain_value).collect::<Result<_, _>>()?;
             }
             Some(Json::Object(values)) => {
-                let values = values.iter().map(|(name, value)| {
-                    let name = name.trim_start_matches([':', '@', '$']);
-                    Ok(Parameter::named(name, parse_plain_value(value)?))
-                });
-                values.collect::<Result<_, HranaProtocolError>>()?
+                let named = values
+                    .into_iter()
+                    .map(|(name, value)| Ok((name, parse_plain_value(&value)?)));
+                arguments.named = named.collect::<Result<_, _>>()?;
             }
             Some(_) => return Err(HranaProtocolError("params must be an array or an object".to_owned())),
-        };
-        Ok(HranaStatement {
-            text: SqlSource::Inline(text),
-            parameters,
-            has_mixed_arguments: false,
-        })
+        }
+        let text = SqlSource::Inline(text);
+        Ok(HranaStatement { text, arguments })
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use command::request::{Parameter, Value};
+use command::request::Value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -185,10 +185,17 @@ impl SqlSource {
 pub struct HranaStatement {
     /// The statement's SQL.
     pub text: SqlSource,
-    /// The arguments: all positional, or all named.
-    pub parameters: Vec<Parameter>,
-    /// Whether both positional and named arguments were given, which is an error.
-    pub has_mixed_arguments: bool,
+    /// The statement's arguments.
+    pub arguments: Arguments,
+}
+
+/// The arguments of a statement, as the client sent them. `None` is NULL.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Arguments {
+    /// The positional arguments.
+    pub positional: Vec<Option<Value>>,
+    /// The named arguments. A name may include its prefix, as in `:id`.
+    pub named: Vec<(String, Option<Value>)>,
 }
 
 /// One step of a batch.
@@ -454,20 +461,15 @@ impl ConditionJson {
 
 impl StatementJson<'_> {
     fn parse(self) -> Result<HranaStatement, HranaProtocolError> {
-        let (args, named) = (self.args.unwrap_or_default(), self.named_args.unwrap_or_default());
-        let has_mixed_arguments = !args.is_empty() && !named.is_empty();
-        let mut parameters = Vec::with_capacity(args.len() + named.len());
-        for value in args {
-            parameters.push(Parameter::positional(value.parse()?));
-        }
-        for argument in named {
-            let name = argument.name.trim_start_matches([':', '@', '$']);
-            parameters.push(Parameter::named(name, argument.value.parse()?));
-        }
+        let positional = self.args.into_iter().flatten().map(ValueJson::parse);
+        let named = self.named_args.into_iter().flatten();
+        let named = named.map(|argument| Ok((argument.name, argument.value.parse()?)));
         Ok(HranaStatement {
             text: parse_sql_source(self.sql, self.sql_id)?,
-            parameters,
-            has_mixed_arguments,
+            arguments: Arguments {
+                positional: positional.collect::<Result<_, _>>()?,
+                named: named.collect::<Result<_, _>>()?,
+            },
         })
     }
 }

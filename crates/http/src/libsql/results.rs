@@ -14,16 +14,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
-use command::request::{OutcomeKind, ResultSet, StatementResult, Value, WriteCounters};
+use command::request::{OutcomeKind, RequestFailure, StatementResult, WriteReply};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
 use service::read::{ENCODER_BYTES_PER_COLUMN_BYTE, run_cpu_bound};
-use service::{Error, FailureKind, MemoryReservation, ResponseBody, TruncatedBody, into_reserved_bytes};
+use service::{
+    Error, FailureKind, KEY_EXPIRED, MemoryReservation, OUTCOME_UNKNOWN, REPLY_NOT_KEPT, ResponseBody, TruncatedBody,
+    WriteOutcome, into_reserved_bytes,
+};
+use sql::StatementKind;
 use tokio::sync::mpsc;
 
 use crate::json::writer::{push_base64, push_string, string_bytes_max, value_bytes_max};
 use crate::libsql::message::{BASE64, StepCondition};
-use crate::libsql::statement::{ReportedCounters, StatementClass};
 
 /// Maximum size of the results buffered in memory for a response.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -53,11 +56,11 @@ pub struct HranaError {
 
 /// The change counters that are reported with a statement's result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ResultCounters {
+struct ResultCounters {
     /// The number of changed rows.
-    pub rows: i64,
+    rows: i64,
     /// The rowid of the last inserted row, if the statement was an INSERT and the rowid is known.
-    pub rowid: Option<i64>,
+    rowid: Option<i64>,
 }
 
 /// The output format for results.
@@ -72,7 +75,7 @@ pub enum ResultFormat {
 /// Encodes the results of a sequence of statements.
 ///
 /// The results of reads arrive through the [`RowSink`] implementation. The results of writes are added with
-/// [`add_result`], which also reports their counters.
+/// [`add_reply`], which also reports their counters.
 #[derive(Debug)]
 pub struct ResultWriter {
     /// The encoded results so far.
@@ -84,8 +87,6 @@ pub struct ResultWriter {
     current_start: Option<usize>,
     /// The number of rows in the result that is being written.
     rows: usize,
-    /// The number of upcoming results to discard because they come from internal statements.
-    results_to_discard: usize,
     /// The channel to which full chunks of `json` are sent, or `None` if the response is not streamed.
     chunks: Option<mpsc::Sender<CursorChunk>>,
     /// The JSON-encoded size of the error messages in `outcomes`.
@@ -117,11 +118,6 @@ impl HranaError {
         }
     }
 
-    /// Creates the error for a request that was rejected as a whole. `sqlite_code` is 0 unless SQLite rejected it.
-    pub fn from_rejection(message: String, sqlite_code: i32) -> Self {
-        Self::from_sqlite(&SqlError::with_code(sqlite_code.max(SQLITE_ERROR), message))
-    }
-
     /// Appends the error as a JSON object.
     pub fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"{\"message\":");
@@ -140,7 +136,8 @@ impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
             FailureKind::Rejected | FailureKind::NoSuchTable => {
-                return Self::from_rejection(error.message, error.sqlite_code);
+                // `sqlite_code` is 0 unless SQLite rejected the request.
+                return Self::from_sqlite(&SqlError::with_code(error.sqlite_code.max(SQLITE_ERROR), error.message));
             }
             // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.
             FailureKind::NoLeader
@@ -173,7 +170,6 @@ impl ResultWriter {
             outcomes: Vec::new(),
             current_start: None,
             rows: 0,
-            results_to_discard: 0,
             chunks: None,
             errors_bytes: 0,
             memory: MemoryReservation::default(),
@@ -203,11 +199,6 @@ impl ResultWriter {
         }
     }
 
-    /// Discards the next `count` results, which come from statements that the client did not send.
-    pub fn discard_next(&mut self, count: usize) {
-        self.results_to_discard = count;
-    }
-
     /// Returns all results as comma-separated JSON, or the error of the first failed statement.
     pub fn into_json(self) -> Result<Vec<u8>, HranaError> {
         match self.outcomes.into_iter().flatten().find_map(Result::err) {
@@ -230,30 +221,21 @@ impl ResultWriter {
         self.outcomes.push(None);
     }
 
-    /// Adds a result without columns.
-    pub fn push_empty_result(&mut self, counters: ResultCounters) {
-        self.begin_result(&Columns::default());
-        self.complete_result(counters);
+    /// Records statements as skipped until there are `count` outcomes.
+    fn skip_until(&mut self, count: usize) {
+        while self.outcomes.len() < count {
+            self.record_skipped();
+        }
     }
 
-    /// Adds a result with one row and one column.
-    pub fn push_single_value(&mut self, name: &str, value: CellRef<'_>) {
-        let columns = Columns {
-            names: vec![name.to_owned()],
-            types: vec![String::new()],
-            tables: Vec::new(),
-        };
-        self.begin_result(&columns);
-        self.push_row(&[value]);
+    /// Adds a result without columns.
+    pub fn push_empty_result(&mut self) {
+        self.begin_result(&Columns::default());
         self.complete_result(ResultCounters::default());
     }
 
     /// Completes the current result after its last row.
-    pub fn complete_result(&mut self, counters: ResultCounters) {
-        if self.results_to_discard > 0 {
-            self.results_to_discard -= 1;
-            return;
-        }
+    fn complete_result(&mut self, counters: ResultCounters) {
         let rowid = counters.rowid.map(|rowid| rowid.to_string());
         match self.format {
             ResultFormat::Pipeline => {
@@ -278,10 +260,6 @@ impl ResultWriter {
     /// Records an error for the statement whose result is being written, or for the next statement if no result is in
     /// progress.
     pub fn record_error(&mut self, mut error: HranaError) {
-        if self.results_to_discard > 0 {
-            self.results_to_discard -= 1;
-            return;
-        }
         self.errors_bytes += string_bytes_max(error.message.as_bytes());
         if self.errors_bytes > MemoryReservation::STEP_BYTES && self.reserve_memory(0).is_err() {
             error.message = error.message.chars().take(SHORT_ERROR_CHARS).collect();
@@ -326,7 +304,7 @@ impl ResultWriter {
 
     /// Begins a result if there is memory for its columns. Fails like [`Self::reserve_memory`].
     fn try_begin_result(&mut self, columns: &Columns) -> Result<(), String> {
-        if self.results_to_discard == 0 && !columns.names.is_empty() {
+        if !columns.names.is_empty() {
             self.reserve_memory(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)?;
         }
         self.begin_result(columns);
@@ -335,11 +313,9 @@ impl ResultWriter {
 
     /// Appends a row if there is memory for it. Fails like [`Self::reserve_memory`].
     fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), String> {
-        if self.results_to_discard == 0 {
-            let bytes = cells.iter().copied().map(value_bytes_max).sum();
-            self.reserve_memory(bytes)?;
-            self.json.reserve(bytes);
-        }
+        let bytes = cells.iter().copied().map(value_bytes_max).sum();
+        self.reserve_memory(bytes)?;
+        self.json.reserve(bytes);
         self.push_row(cells);
         Ok(())
     }
@@ -355,9 +331,6 @@ impl ResultWriter {
 
     fn begin_result(&mut self, columns: &Columns) {
         self.rows = 0;
-        if self.results_to_discard > 0 {
-            return;
-        }
         self.push_separator();
         self.current_start = Some(self.json.len());
         match self.format {
@@ -367,7 +340,7 @@ impl ResultWriter {
                 self.push(&format!("{{\"type\":\"step_begin\",\"step\":{step},\"cols\":["));
             }
         }
-        write_columns(&mut self.json, columns);
+        write_columns(&mut self.json, &columns.names, &columns.types);
         self.push(match self.format {
             ResultFormat::Pipeline => "],\"rows\":[",
             ResultFormat::Cursor => "]}\n",
@@ -375,9 +348,6 @@ impl ResultWriter {
     }
 
     fn push_row(&mut self, cells: &[CellRef<'_>]) {
-        if self.results_to_discard > 0 {
-            return;
-        }
         if self.format == ResultFormat::Cursor {
             self.push("{\"type\":\"row\",\"row\":");
         } else if self.rows > 0 {
@@ -413,7 +383,10 @@ impl RowSink for ResultWriter {
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         match end {
             ResultEnd::Complete => self.complete_result(ResultCounters::default()),
-            ResultEnd::Failed(error) => self.record_error(HranaError::from_sqlite(&error)),
+            ResultEnd::Failed(error) => {
+                self.record_error(HranaError::from_sqlite(&error));
+                return ControlFlow::Break(());
+            }
         }
         ControlFlow::Continue(())
     }
@@ -437,12 +410,12 @@ pub fn write_batch_result(results: &ResultWriter, out: &mut Vec<u8>) {
 }
 
 /// Appends a result's columns, without the enclosing brackets.
-pub fn write_columns(out: &mut Vec<u8>, columns: &Columns) {
-    for (index, name) in columns.names.iter().enumerate() {
+pub fn write_columns(out: &mut Vec<u8>, names: &[String], types: &[String]) {
+    for (index, name) in names.iter().enumerate() {
         out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });
         push_string(out, name.as_bytes());
         out.extend_from_slice(b",\"decltype\":");
-        match columns.types.get(index).filter(|declared| !declared.is_empty()) {
+        match types.get(index).filter(|declared| !declared.is_empty()) {
             // The service reports types in lower case. Convert them to upper case, which most schemas use.
             Some(declared) => push_string(out, declared.to_uppercase().as_bytes()),
             None => out.extend_from_slice(b"null"),
@@ -482,12 +455,34 @@ fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
     }
 }
 
-/// Decodes a read's row stream into `results`.
-///
-/// # Errors
-///
-/// Fails if the stream is truncated or the read as a whole failed.
-pub async fn add_read_results(body: ResponseBody, results: &mut ResultWriter) -> Result<(), Error> {
+/// What is known about the effect of statements that ran as one atomic request.
+#[derive(Debug)]
+pub enum GroupOutcome {
+    /// All statements succeeded, even if some of their results could not be returned.
+    Applied,
+    /// A statement or the request failed, and the request was rolled back.
+    NotApplied,
+    /// The statements may have taken effect. Contains the error to report.
+    Unknown(HranaError),
+}
+
+/// Decodes the row stream of `count` queries into `results`. The queries after a failed query are reported as skipped.
+pub async fn add_read_results(body: ResponseBody, count: usize, results: &mut ResultWriter) -> GroupOutcome {
+    let end = results.outcomes.len() + count;
+    if let Err(error) = decode_rows(body, results).await
+        && results.outcomes.len() < end
+    {
+        results.record_error(error.into());
+    }
+    results.skip_until(end);
+    match results.is_ok(end - 1) {
+        true => GroupOutcome::Applied,
+        false => GroupOutcome::NotApplied,
+    }
+}
+
+/// Decodes a row stream into `results`. Fails if the stream is truncated or the read as a whole failed.
+async fn decode_rows(body: ResponseBody, results: &mut ResultWriter) -> Result<(), Error> {
     let mut chunks = match body {
         ResponseBody::Complete(bytes) => return add_read_chunk(&bytes, results).map(drop),
         ResponseBody::Stream(chunks) => chunks,
@@ -515,76 +510,98 @@ fn add_read_chunk(chunk: &[u8], results: &mut ResultWriter) -> Result<bool, Erro
     }
 }
 
-/// Returns the first column of a result's first row, if that value is an integer.
-pub fn first_integer(outcome: &StatementResult) -> Option<i64> {
-    let Some(OutcomeKind::Rows(rows)) = &outcome.kind else {
-        return None;
+/// Adds the results of a request whose statements have the given `kinds`.
+pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
+    if let Some(failure) = &reply.error {
+        return add_request_failure(failure, kinds, results);
+    }
+    let end = results.outcomes.len() + kinds.len();
+    let is_applied = reply.outcomes.iter().all(|result| result.error().is_none());
+    // A result that cannot be encoded does not undo its statement, and the error must not suggest otherwise.
+    let effect = match (kinds, is_applied) {
+        ([_, _, ..], true) => "the transaction was committed, but the rows of this statement could not be returned",
+        _ => "the statement was executed, but its rows could not be returned",
     };
-    match rows.rows.first()?.cells.first()?.value {
-        Some(Value::Integer(value)) => Some(value),
-        _ => None,
+    for (result, kind) in reply.outcomes.iter().zip(kinds) {
+        if let Some(error) = result.error() {
+            results.record_error(HranaError::from_sqlite(error));
+        } else if let Err(reason) = add_rows(result, results) {
+            results.record_error(HranaError::new("RESPONSE_TOO_LARGE", format!("{effect}: {reason}")));
+        } else {
+            results.complete_result(reported_counters(kind, result));
+        }
+    }
+    results.skip_until(end);
+    match is_applied {
+        true => GroupOutcome::Applied,
+        false => GroupOutcome::NotApplied,
     }
 }
 
-/// Adds the result of a statement that was replicated through the Raft log or ran in a transaction. `rowid` is the
-/// value of `last_insert_rowid()` after the statement, if known.
-pub fn add_result(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
-    match &outcome.kind {
-        Some(OutcomeKind::Error(error)) => results.record_error(HranaError::from_sqlite(error)),
-        Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
-        Some(OutcomeKind::Changes(changes)) => results.push_empty_result(reported_counters(class, *changes)),
-        // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
-        None => results.push_empty_result(ResultCounters::default()),
-    }
-}
-
-fn add_rows(rows: &ResultSet, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
-    let columns = Columns {
+/// Begins a result and adds its rows. Fails like [`ResultWriter::reserve_memory`].
+fn add_rows(result: &StatementResult, results: &mut ResultWriter) -> Result<(), String> {
+    let Some(OutcomeKind::Rows(rows)) = &result.kind else {
+        return results.try_begin_result(&Columns::default());
+    };
+    results.try_begin_result(&Columns {
         names: rows.names.clone(),
         types: rows.types.clone(),
         tables: Vec::new(),
-    };
+    })?;
     let mut cells = Vec::new();
-    let mut reserved = results.try_begin_result(&columns).and_then(|()| {
-        rows.rows.iter().try_for_each(|row| {
-            cells.clear();
-            cells.extend(row.cells.iter().map(CellRef::from));
-            results.try_push_row(&cells)
-        })
-    });
-    if matches!(class, StatementClass::Write(_)) {
-        reserved = reserved
-            .map_err(|message| format!("the statement was executed, but its rows could not be returned: {message}"));
-    }
-    if results.stop_if_out_of_memory(reserved).is_break() {
-        return;
-    }
-    match (&rows.error, class) {
-        (Some(error), _) => results.record_error(HranaError::from_sqlite(error)),
-        // RETURNING produces one row per changed row.
-        (None, StatementClass::Write(reported @ (ReportedCounters::Rows | ReportedCounters::RowsAndRowid))) => results
-            .complete_result(ResultCounters {
-                rows: i64::try_from(rows.rows.len()).unwrap_or(i64::MAX),
-                rowid: rowid.filter(|_| *reported == ReportedCounters::RowsAndRowid),
-            }),
-        (None, _) => results.complete_result(ResultCounters::default()),
-    }
+    rows.rows.iter().try_for_each(|row| {
+        cells.clear();
+        cells.extend(row.cells.iter().map(CellRef::from));
+        results.try_push_row(&cells)
+    })
 }
 
 /// Returns only the counters that this kind of statement sets. For example, after an UPDATE, SQLite's
 /// `last_insert_rowid()` still has the value from an earlier INSERT.
-fn reported_counters(class: &StatementClass, changes: WriteCounters) -> ResultCounters {
-    match class {
-        StatementClass::Write(ReportedCounters::Rows) => ResultCounters {
-            rows: changes.rows_affected,
-            rowid: None,
-        },
-        StatementClass::Write(ReportedCounters::RowsAndRowid) => ResultCounters {
-            rows: changes.rows_affected,
-            rowid: Some(changes.last_insert_id),
+fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCounters {
+    match (kind, result.counters) {
+        (StatementKind::Insert | StatementKind::UpdateOrDelete, Some(counters)) => ResultCounters {
+            rows: counters.changes,
+            rowid: (*kind == StatementKind::Insert).then_some(counters.last_insert_rowid),
         },
         _ => ResultCounters::default(),
     }
+}
+
+/// Adds the results of a request that reached the log, but whose reply has no results.
+fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
+    let kind = match failure.code.as_str() {
+        REPLY_NOT_KEPT => {
+            for kind in kinds {
+                match kind {
+                    StatementKind::Control(_) => results.push_empty_result(),
+                    _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
+                }
+            }
+            return GroupOutcome::Applied;
+        }
+        OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
+        _ => FailureKind::Rejected,
+    };
+    let error = Error {
+        sqlite_code: failure.sqlite_code,
+        ..Error::new(kind, &failure.message)
+    };
+    add_request_error(error, kinds, results)
+}
+
+/// Adds the results of a request that failed as a whole.
+pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
+    if error.outcome() == WriteOutcome::Unknown {
+        // No statement may be reported as skipped, because all of them may have run.
+        let error = HranaError::from(error);
+        kinds.iter().for_each(|_| results.record_error(error.clone()));
+        return GroupOutcome::Unknown(error);
+    }
+    let end = results.outcomes.len() + kinds.len();
+    results.record_error(error.into());
+    results.skip_until(end);
+    GroupOutcome::NotApplied
 }
 
 /// Evaluates a step's condition against the outcomes of the preceding steps.

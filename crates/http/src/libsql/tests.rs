@@ -1,6 +1,7 @@
 //! End-to-end tests that send libSQL requests over HTTP to a real node. Most of the requests were recorded from
 //! published client libraries.
 
+use command::request::WriteReply;
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -9,6 +10,7 @@ use tokio_tungstenite::tungstenite::handshake::client::Response;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
+use crate::libsql::results::{GroupOutcome, HranaError, ResultFormat, ResultWriter, add_reply};
 use crate::tests::TestServer;
 
 /// Sends requests on one stream and returns the response.
@@ -684,14 +686,173 @@ async fn failed_batch_has_no_effect() {
     execute_sql(&server, "CREATE TABLE t(a UNIQUE)", json!([])).await;
     let failing = make_transaction_batch("SELECT 1", &["INSERT OR FAIL INTO t VALUES(1), (2), (1)"], "SELECT 1");
     post_pipeline(&server, &Value::Null, failing).await;
-    // The legacy endpoint is also atomic when a statement reads a connection setting, which requires an interactive
-    // transaction.
+    // The legacy endpoint is also atomic when a statement reads a connection setting.
     let legacy_batch =
         json!({ "statements": ["INSERT INTO t VALUES(3)", "PRAGMA foreign_keys", "INSERT INTO missing VALUES(1)"] });
     assert_eq!(server.post("/", &legacy_batch.to_string()).await.status, 400);
+    for statements in [
+        ["INSERT INTO t VALUES(3)", "ROLLBACK", "SELECT 1"],
+        ["INSERT INTO t VALUES(3)", "SAVEPOINT a", "bad"],
+    ] {
+        let body = json!({ "statements": statements }).to_string();
+        assert_eq!(server.post("/", &body).await.status, 400);
+    }
+    let temp_batch = json!({ "statements": ["CREATE TEMP TABLE copy(a)", "INSERT INTO t SELECT a FROM copy"] });
+    assert_eq!(server.post("/", &temp_batch.to_string()).await.status, 200);
     let uncommitted_batch = json!({ "statements": ["BEGIN", "INSERT INTO t VALUES(4)"] });
-    server.post("/", &uncommitted_batch.to_string()).await;
+    assert_eq!(server.post("/", &uncommitted_batch.to_string()).await.status, 400);
     let read = "WITH all_rows AS (SELECT a FROM t) SELECT replace(count(*), '0', 'none') AS a FROM all_rows";
     let remaining_rows = execute_sql(&server, read, json!([])).await;
     assert_eq!(remaining_rows["rows"][0][0]["value"], "none");
+}
+
+/// Runs statements on one stream, and returns the result or the error of each.
+async fn execute_on_one_stream(server: &TestServer, statements: &[&str]) -> Vec<Value> {
+    let requests = statements.iter().map(|sql| make_execute_request(sql)).collect();
+    let response = post_pipeline(server, &Value::Null, requests).await;
+    let outcome = |result: &Value| result.get("error").unwrap_or(&result["response"]["result"]).clone();
+    response["results"].as_array().unwrap().iter().map(outcome).collect()
+}
+
+#[tokio::test]
+async fn committed_batch_is_not_reported_as_rolled_back_if_a_result_is_too_large() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    // The rows are 13 MB, and 78 MB as JSON.
+    let large =
+        "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 130) SELECT printf('%.100000c', char(1)) FROM c";
+    let batch = make_transaction_batch(
+        "SELECT 1",
+        &["INSERT INTO t VALUES(1)", large],
+        "SELECT count(*) FROM t",
+    );
+    let response = post_pipeline(&server, &Value::Null, batch).await;
+    let result = &response["results"][0]["response"]["result"];
+    let message = result["step_errors"][3]["message"].as_str().unwrap();
+    assert!(message.starts_with("the transaction was committed"), "{message}");
+    assert!(result["step_results"][4].is_object(), "COMMIT should succeed");
+    assert!(result["step_results"][5].is_null(), "ROLLBACK should be skipped");
+    assert_eq!(result["step_results"][6]["rows"][0][0]["value"], "1");
+}
+
+#[test]
+fn reply_without_results_reports_the_true_outcome() {
+    let kinds = ["BEGIN", "DELETE FROM t", "COMMIT"].map(sql::classify);
+    let add = |code: &str| {
+        let mut results = ResultWriter::new(ResultFormat::Pipeline);
+        let outcome = add_reply(&WriteReply::failed("", code), &kinds, &mut results);
+        let to_code = |step: Option<Result<(), HranaError>>| step.map(|step| step.err().map(|error| error.code));
+        (outcome, results.outcomes.into_iter().map(to_code).collect::<Vec<_>>())
+    };
+    let (outcome, steps) = add(service::REPLY_NOT_KEPT);
+    assert!(matches!(outcome, GroupOutcome::Applied));
+    assert_eq!(steps, [Some(None), Some(Some("RESPONSE_TOO_LARGE")), Some(None)]);
+    for code in [service::OUTCOME_UNKNOWN, service::KEY_EXPIRED] {
+        let (outcome, steps) = add(code);
+        assert!(matches!(outcome, GroupOutcome::Unknown(_)));
+        assert_eq!(steps, [Some(Some("TRANSACTION_UNKNOWN")); 3]);
+    }
+}
+
+#[tokio::test]
+async fn read_only_batch_cannot_write() {
+    let server = TestServer::start_leader().await;
+    execute_on_one_stream(&server, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]).await;
+    let mut batch = make_transaction_batch("SELECT 1", &["DELETE FROM t"], "SELECT count(*) FROM t");
+    batch[0]["batch"]["steps"][1]["stmt"]["sql"] = json!("BEGIN TRANSACTION READONLY");
+    let response = post_pipeline(&server, &Value::Null, batch).await;
+    let result = &response["results"][0]["response"]["result"];
+    assert_eq!(result["step_errors"][2]["code"], "SQLITE_READONLY", "{response}");
+    assert_eq!(result["step_results"][5]["rows"][0][0]["value"], "1");
+}
+
+#[tokio::test]
+async fn statements_that_insert_no_rowid_keep_the_last_rowid_of_their_stream() {
+    let server = TestServer::start_leader().await;
+    let schema = [
+        "CREATE TABLE post(id INTEGER PRIMARY KEY)",
+        "CREATE TABLE tag(name PRIMARY KEY) WITHOUT ROWID",
+        "CREATE VIEW last AS SELECT last_insert_rowid()",
+    ];
+    execute_on_one_stream(&server, &schema).await;
+    let insert = json!([make_execute_request("INSERT INTO post VALUES(1)")]);
+    let first = post_pipeline(&server, &Value::Null, insert).await;
+    execute_sql(&server, "INSERT INTO post VALUES(4242)", json!([])).await;
+    let statements = [
+        "INSERT INTO tag VALUES('a')",
+        "CREATE INDEX by_name ON tag(name)",
+        "SELECT * FROM last",
+    ];
+    let response = post_pipeline(&server, &first["baton"], json!(statements.map(make_execute_request))).await;
+    assert_eq!(response["results"][0]["response"]["result"]["last_insert_rowid"], "1");
+    assert_eq!(response["results"][2]["response"]["result"]["rows"][0][0]["value"], "1");
+}
+
+#[tokio::test]
+async fn transaction_control_follows_sqlite() {
+    let server = TestServer::start_leader().await;
+    let steps = [
+        ("CREATE TABLE t(a UNIQUE)", None),
+        ("BEGIN", None),
+        ("INSERT INTO t VALUES(1)", None),
+        ("COMMIT these words", Some("SQL_INPUT_ERROR")),
+        ("INSERT OR ROLLBACK INTO t VALUES(1)", Some("SQLITE_CONSTRAINT")),
+        ("CREATE TEMP TABLE copy(a)", Some("SQLITE_UNKNOWN")),
+        ("BEGIN", None),
+        ("CREATE TEMP TABLE copy(a)", None),
+        ("INSERT INTO t VALUES(1)", None),
+        ("COMMIT", None),
+    ];
+    let results = execute_on_one_stream(&server, &steps.map(|(sql, _)| sql)).await;
+    for ((sql, code), result) in steps.iter().zip(&results) {
+        assert_eq!(result["code"].as_str(), *code, "{sql}: {result}");
+    }
+    assert!(results[5]["message"].as_str().unwrap().contains("run BEGIN"));
+}
+
+#[tokio::test]
+async fn arguments_must_match_the_parameters() {
+    let server = TestServer::start_leader().await;
+    let value = json!({ "type": "integer", "value": "7" });
+    let named = |name: &str| json!({ "sql": "SELECT $1", "named_args": [{ "name": name, "value": value }] });
+    let statements = [
+        named("$1"),
+        named("$2"),
+        json!({ "sql": "SELECT ?", "args": [value, value] }),
+    ];
+    let requests = json!(statements.map(|statement| json!({ "type": "execute", "stmt": statement })));
+    let results = &post_pipeline(&server, &Value::Null, requests).await["results"];
+    assert_eq!(results[0]["response"]["result"]["rows"][0][0], value);
+    assert_eq!(results[1]["error"]["code"], "ARGS_INVALID");
+    assert_eq!(results[2]["error"]["code"], "ARGS_INVALID");
+}
+
+#[tokio::test]
+async fn preflight_allows_the_headers_for_keys_transactions_and_sessions() {
+    let origin = "https://app.example";
+    let server = TestServer::start_leader_with(|api, _| api.allow_origin = Some(origin.to_owned())).await;
+    let headers = [
+        ("origin", origin),
+        ("access-control-request-headers", "idempotency-key"),
+    ];
+    let response = server.send(hyper::Method::OPTIONS, "/db/execute", &headers, "").await;
+    let allowed = response.header("access-control-allow-headers").unwrap();
+    for name in ["Idempotency-Key", "X-Quorlite-Transaction", "X-Quorlite-Session"] {
+        assert!(allowed.contains(name), "{allowed}");
+    }
+    let exposed = response.header("access-control-expose-headers").unwrap();
+    assert!(exposed.contains("X-Quorlite-Session"), "{exposed}");
+}
+
+#[tokio::test]
+async fn case_sensitive_like_applies_to_the_queries_of_its_stream_only() {
+    let server = TestServer::start_leader().await;
+    let query = "SELECT 'a' LIKE 'A'";
+    let results = execute_on_one_stream(&server, &["PRAGMA case_sensitive_like=ON", query]).await;
+    assert_eq!(results[1]["rows"][0][0]["value"], "0");
+    // A connection that has run the PRAGMA cannot parse this index.
+    let index = "CREATE INDEX i ON t(a) WHERE a LIKE 'x%'";
+    let results = execute_on_one_stream(&server, &["CREATE TABLE t(a)", index, "SELECT * FROM t", query]).await;
+    assert_eq!(results[2]["rows"], json!([]), "{results:?}");
+    assert_eq!(results[3]["rows"][0][0]["value"], "1");
 }

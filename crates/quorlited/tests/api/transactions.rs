@@ -83,7 +83,7 @@ async fn transaction_is_aborted_when_its_node_fails() {
     assert!(inserted.body.contains("rows_affected"), "{}", inserted.body);
     drop(cluster.nodes.pop());
     let lost = post_in_transaction(&cluster.nodes[0], &token, "/db/execute", insert).await;
-    assert!(lost.body.contains("error"), "{}", lost.body);
+    assert_eq!(lost.json()["code"], "transaction_aborted", "{}", lost.body);
     for node in &cluster.nodes {
         let commit = post_in_transaction(node, &token, "/db/transaction/commit", "").await;
         assert_eq!(
@@ -126,4 +126,54 @@ async fn disconnect_cancels_a_slow_statement_that_was_previously_fast() {
     drop(socket);
     let next = post_in_transaction(&node, &token, "/db/query?timeout=10s", &body(1)).await;
     assert_eq!(next.json()["code"], "transaction_aborted", "{}", next.body);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn outcome_is_known_after_the_node_of_the_transaction_was_removed() {
+    let mut cluster = TestCluster::form().await;
+    cluster.nodes[0].post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let insert = r#"["INSERT INTO t VALUES(1)"]"#;
+    let committed = begin_transaction(&cluster.nodes[2], "concurrent").await;
+    let open = begin_transaction(&cluster.nodes[2], "concurrent").await;
+    post_in_transaction(&cluster.nodes[2], &committed, "/db/execute", insert).await;
+    let first = post_in_transaction(&cluster.nodes[2], &committed, "/db/transaction/commit", "").await;
+    assert!(first.json()["raft_index"].is_u64(), "{}", first.body);
+    drop(cluster.nodes.pop());
+    let node = &cluster.nodes[0];
+    let removed = node.send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#).await;
+    assert_eq!(removed.status, 200, "{}", removed.body);
+    node.wait_for("/nodes", |response| !response.body.contains(r#""n3""#))
+        .await;
+
+    let again = post_in_transaction(node, &committed, "/db/transaction/commit", "").await;
+    assert_eq!(again.body, first.body);
+    for (token, target, code) in [
+        (&committed, "/db/execute", "transaction_committed"),
+        (&committed, "/db/transaction/rollback", "transaction_committed"),
+        (&open, "/db/execute", "transaction_aborted"),
+        (&open, "/db/transaction/commit", "transaction_aborted"),
+    ] {
+        let response = post_in_transaction(node, token, target, insert).await;
+        assert_eq!(response.json()["code"], code, "{target}: {}", response.body);
+    }
+}
+
+#[tokio::test]
+async fn query_endpoint_cannot_write_inside_a_transaction() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    node.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let token = begin_transaction(&node, "write").await;
+    post_in_transaction(&node, &token, "/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+    for sql in [
+        "WITH x AS (SELECT 1) INSERT INTO t VALUES(5)",
+        "SELECT 1; DELETE FROM t",
+    ] {
+        let response = post_in_transaction(&node, &token, "/db/query", &format!("[\"{sql}\"]")).await;
+        let code = &response.json()["results"][0]["sqlite_code"];
+        assert_eq!(code, "SQLITE_READONLY", "{sql}: {}", response.body);
+    }
+    post_in_transaction(&node, &token, "/db/transaction/commit", "").await;
+    let rows = node.post("/db/query", r#"["SELECT a FROM t"]"#).await;
+    assert_eq!(rows.json()["results"][0]["values"], serde_json::json!([[1]]));
 }

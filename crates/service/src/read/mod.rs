@@ -34,11 +34,11 @@ use std::time::{Duration, Instant};
 use auth::Permission;
 use bytes::Bytes;
 use command::error::{SQLITE_NOMEM, SqlError};
-use command::request::{ReadLevel, Statement};
+use command::request::{ReadLevel, Statement, StatementDescription};
 use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
 use sqlite::limits::{MemoryReservation, into_reserved_bytes};
-use sqlite::{QueryCancelToken, QueryOptions, SqlClass, StatementDescription};
+use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
 use store::Node;
 use store::environment::Runner;
 use store::node::ReadRequest;
@@ -668,7 +668,7 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::Rejected`] with SQLite's message if the statement cannot be prepared.
-    pub async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
+    pub(crate) async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
         // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
         // leader itself, so ignore the return value, which reports whether it is.

@@ -12,7 +12,7 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use command::rows::Columns;
+use command::request::StatementDescription;
 use parking_lot::Mutex;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
@@ -105,19 +105,6 @@ pub enum SqlClass {
     Unprepared(SqlError),
     /// Not allowed as either a read or a write.
     Forbidden(ForbiddenStatement),
-}
-
-/// Metadata about a statement, obtained by preparing it without running it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StatementDescription {
-    /// The parameter names, including their prefix characters. A plain `?` has an empty name.
-    pub parameters: Vec<String>,
-    /// The columns of the result.
-    pub columns: Columns,
-    /// Whether the statement is an EXPLAIN.
-    pub is_explain: bool,
-    /// Whether the statement is read-only.
-    pub is_readonly: bool,
 }
 
 /// A kind of statement that a query may never contain.
@@ -252,15 +239,24 @@ pub(crate) fn describe(
     let Some(mut statement) = prepared.statement else {
         return Ok(StatementDescription::default());
     };
-    let (is_explain, is_readonly) = (statement.is_explain(), !is_write(&statement, prepared.is_pragma));
-    let mut execution = statement.begin();
-    let parameter_indexes = 1..=execution.parameter_count();
     Ok(StatementDescription {
-        parameters: parameter_indexes.map(|index| execution.parameter_name(index)).collect(),
-        columns: Columns::clone(&execution.columns()),
-        is_explain,
-        is_readonly,
+        is_readonly: !is_write(&statement, prepared.is_pragma),
+        ..describe_prepared(&mut statement)
     })
+}
+
+/// Returns the parameters and columns of `statement`. The caller determines whether the statement is read-only.
+pub(crate) fn describe_prepared(statement: &mut CachedStatement<'_>) -> StatementDescription {
+    let is_explain = statement.is_explain();
+    let mut execution = statement.begin();
+    let (parameter_indexes, columns) = (1..=execution.parameter_count(), execution.columns());
+    StatementDescription {
+        parameters: parameter_indexes.map(|index| execution.parameter_name(index)).collect(),
+        names: columns.names.clone(),
+        types: columns.types.clone(),
+        is_explain,
+        is_readonly: false,
+    }
 }
 
 /// Returns whether an authorized statement is a write. A PRAGMA that passed the authorizer is never a write, regardless
@@ -344,6 +340,11 @@ impl ReadAuthorizer {
         let result = run();
         self.state.lock().is_internal = false;
         result
+    }
+
+    /// Marks the connection as not reusable.
+    pub(crate) fn taint(&self) {
+        self.state.lock().is_tainted = true;
     }
 
     /// Returns whether a changed setting or a table restriction would affect the next query, so that the connection

@@ -25,10 +25,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use command::request::{SessionContext, SessionCounters, StatementDescription};
 use command::rows::{Columns, ResultEnd, RowSink};
 use command::{fault, request};
 use parking_lot::Mutex;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
+use sql::Setting;
 
 use crate::disk;
 use crate::error::Error;
@@ -37,9 +40,7 @@ use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
-use crate::read::authorizer::{
-    self, AuthorizedStatement, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
-};
+use crate::read::authorizer::{self, AuthorizedStatement, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
 use crate::write::values::{Bindings, ReportedCount};
@@ -87,6 +88,9 @@ pub struct Reader {
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
     age_max: Duration,
+    /// The counters of the session whose query is running.
+    counters: Arc<Mutex<SessionCounters>>,
+    is_like_case_sensitive: bool,
 }
 
 /// Options for a query.
@@ -104,6 +108,8 @@ pub struct QueryOptions {
     pub tables: Option<Arc<[String]>>,
     /// Whether the query may read the tables in which `quorlite run` stores application files.
     pub application_tables: bool,
+    /// The settings and counters of the client's session.
+    pub session: SessionContext,
 }
 
 /// Why execution of a SQL string stopped early.
@@ -138,7 +144,10 @@ impl Reader {
     pub fn new(mut connection: Connection, clock: MonotonicClock, age_max: Duration) -> Result<Self, Error> {
         let monitor = QueryMonitor::install(&mut connection, clock)?;
         let authorizer = ReadAuthorizer::install(&mut connection)?;
+        let counters = install_counter_functions(&connection)?;
         Ok(Self {
+            counters,
+            is_like_case_sensitive: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             monitor,
             authorizer,
@@ -299,6 +308,22 @@ impl Reader {
         Ok(())
     }
 
+    /// Applies the part of a session that can affect a query.
+    fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
+        *self.counters.lock() = session.counters;
+        let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
+        if self.is_like_case_sensitive != is_case_sensitive {
+            // The PRAGMA permanently replaces LIKE with a function that is not allowed in an index, even if it is turned
+            // off again. The connection could then fail to parse the schema.
+            self.authorizer.taint();
+            let pragma = format!("PRAGMA case_sensitive_like={is_case_sensitive}");
+            let result = self.authorizer.bypass(|| self.connection().execute_batch(&pragma));
+            result.map_err(Error::sqlite("apply the session's settings"))?;
+            self.is_like_case_sensitive = is_case_sensitive;
+        }
+        Ok(())
+    }
+
     /// Runs one SQL string and passes its result to `sink`.
     pub(crate) fn run_and_report_result(
         &mut self,
@@ -307,6 +332,7 @@ impl Reader {
         sink: &mut dyn RowSink,
     ) -> Result<ControlFlow<()>, Error> {
         disk::clear_failure();
+        self.apply_session(&options.session)?;
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
@@ -495,6 +521,22 @@ impl Reader {
         };
         Ok(SqlError::with_code(ffi::SQLITE_INTERRUPT, message))
     }
+}
+
+/// Replaces `last_insert_rowid()`, `changes()` and `total_changes()` with functions that report the returned counters.
+/// The connection's own counters are meaningless, because many sessions share it and none of them writes through it.
+fn install_counter_functions(connection: &Connection) -> Result<Arc<Mutex<SessionCounters>>, Error> {
+    let counters = Arc::<Mutex<SessionCounters>>::default();
+    let install = |name: &str, read: fn(&SessionCounters) -> i64| {
+        let counters = Arc::clone(&counters);
+        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
+        let result = connection.create_scalar_function(name, 0, flags, move |_| Ok(read(&counters.lock())));
+        result.map_err(Error::sqlite("install the counter functions"))
+    };
+    install("last_insert_rowid", |counters| counters.last_insert_rowid)?;
+    install("changes", |counters| counters.changes)?;
+    install("total_changes", |counters| counters.total_changes)?;
+    Ok(counters)
 }
 
 /// A read transaction that gives all statements in one SQL string the same snapshot.

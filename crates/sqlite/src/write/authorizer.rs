@@ -10,8 +10,10 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use command::request::SessionContext;
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
+pub(crate) use sql::Setting;
 
 use crate::limits::{self, AllowedOn};
 use crate::system_tables;
@@ -488,71 +490,34 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, parse_bool(value)),
+            Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
     }
 }
 
-/// Parses a boolean pragma argument like SQLite does.
-fn parse_bool(value: &str) -> bool {
-    let word = value.trim_matches(['\'', '"']).to_ascii_lowercase();
-    match word.parse::<i64>() {
-        Ok(number) => number != 0,
-        Err(_) => matches!(word.as_str(), "on" | "yes" | "true"),
-    }
-}
-
-/// A SQLite setting that affects statement results, and that a request can override for itself with a PRAGMA.
-///
-/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the PRAGMA
-/// until the end of the log entry, even if the SQL string that contains the PRAGMA is rolled back. See
-/// [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
-///
-/// Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic (invariant
-/// D3).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Setting {
-    CaseSensitiveLike,
-    ForeignKeys,
-    IgnoreCheckConstraints,
-    LegacyAlterTable,
-    RecursiveTriggers,
-}
-
 /// A bit set of enabled [`Setting`]s.
+///
+/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
+/// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
+/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
+/// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EnabledSettings(pub(crate) u8);
-
-impl Setting {
-    pub(crate) const ALL: [Self; 5] = [
-        Self::CaseSensitiveLike,
-        Self::ForeignKeys,
-        Self::IgnoreCheckConstraints,
-        Self::LegacyAlterTable,
-        Self::RecursiveTriggers,
-    ];
-
-    /// Returns the setting that `PRAGMA name` changes. `name` must be lowercase.
-    fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|setting| setting.name() == name)
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::CaseSensitiveLike => "case_sensitive_like",
-            Self::ForeignKeys => "foreign_keys",
-            Self::IgnoreCheckConstraints => "ignore_check_constraints",
-            Self::LegacyAlterTable => "legacy_alter_table",
-            Self::RecursiveTriggers => "recursive_triggers",
-        }
-    }
-}
 
 impl EnabledSettings {
     /// Returns whether `setting` is enabled.
     pub(crate) fn has(self, setting: Setting) -> bool {
         self.0 & 1 << setting as u8 != 0
+    }
+
+    /// Returns a copy with the settings that `session` has overridden.
+    pub(crate) fn overridden_by(self, session: &SessionContext) -> Self {
+        Setting::ALL.into_iter().fold(self, |settings, setting| {
+            session
+                .setting(setting.bit())
+                .map_or(settings, |on| settings.with(setting, on))
+        })
     }
 
     /// Returns a copy with `setting` enabled or disabled.

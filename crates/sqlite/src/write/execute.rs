@@ -29,7 +29,8 @@ use std::time::Instant;
 
 use command::fault;
 use command::request::{
-    OutcomeKind, RequestKind, Row, Statement as Text, StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
+    OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
+    WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
 use xxhash_rust::xxh3::Xxh3;
@@ -244,7 +245,7 @@ pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
 impl<'a> EntryExecutor<'a> {
     /// Prepares to execute `request`: seeds the random number generator, sets the write budget, and restores the
-    /// counters left by the previous entry.
+    /// counters of the request's session, or else the counters left by the previous entry.
     pub(crate) fn new(
         engine: Engine<'a>,
         state: &'a mut ReplicaState,
@@ -263,10 +264,17 @@ impl<'a> EntryExecutor<'a> {
             steps => steps,
         };
         engine.context.budget.begin_write(steps, limits.stored_bytes_max);
-        let counters = ChangeCounters {
-            last_rowid: state.last_rowid,
-            changes: state.changes,
-            total_changes: state.total_changes,
+        let counters = match request.session {
+            Some(session) => ChangeCounters {
+                last_rowid: session.counters.last_insert_rowid,
+                changes: session.counters.changes,
+                total_changes: session.counters.total_changes,
+            },
+            None => ChangeCounters {
+                last_rowid: state.last_rowid,
+                changes: state.changes,
+                total_changes: state.total_changes,
+            },
         };
         let mut executor = Self {
             engine,
@@ -420,17 +428,30 @@ impl<'a> EntryExecutor<'a> {
                 failure.into_outcome()
             }
         };
-        self.outcomes.push(make_timed_result(kind, started_at));
+        self.outcomes.push(self.make_result(kind, started_at));
     }
 
     /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
     fn capture_rolled_back_unit(&self, result: StatementOutcome, started_at: Instant) -> RolledBackUnit {
         let kind = result.map_or_else(StatementFailure::into_outcome, |output| output.outcome);
         RolledBackUnit {
-            outcome: make_timed_result(kind, started_at),
+            outcome: self.make_result(kind, started_at),
             counters: self.counters(),
             usage: self.engine.context.usage(),
             settings: self.engine.context.settings(),
+        }
+    }
+
+    fn make_result(&self, kind: OutcomeKind, started_at: Instant) -> StatementResult {
+        let counters = self.request.session.map(|_| self.counters());
+        StatementResult {
+            kind: Some(kind),
+            elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
+            counters: counters.map(|counters| SessionCounters {
+                last_insert_rowid: counters.last_rowid,
+                changes: counters.changes,
+                total_changes: counters.total_changes,
+            }),
         }
     }
 
@@ -450,8 +471,11 @@ impl<'a> EntryExecutor<'a> {
         self.engine.context.total_changes_offset.store(offset, Relaxed);
     }
 
-    /// Saves the counters in the replicated state for the next entry.
+    /// Saves the counters in the replicated state for the next entry, unless they belong to a session.
     pub(crate) fn store_counters(&mut self) {
+        if self.request.session.is_some() {
+            return;
+        }
         let counters = self.counters();
         self.state.last_rowid = counters.last_rowid;
         self.state.changes = counters.changes;
@@ -589,7 +613,7 @@ impl<'a> EntryExecutor<'a> {
         let has_columns = statement.column_count() > 0;
         let collects_rows = match self.kind {
             RequestKind::Execute => is_dml && has_columns,
-            RequestKind::Request => has_columns,
+            RequestKind::Request | RequestKind::Query => has_columns,
         };
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
@@ -648,10 +672,10 @@ impl<'a> EntryExecutor<'a> {
     fn build_outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
         match (rows, self.kind) {
             (Some(rows), _) => OutcomeKind::Rows(rows.into_result_set(None)),
-            (None, RequestKind::Request) if readonly => {
+            (None, RequestKind::Request | RequestKind::Query) if readonly => {
                 OutcomeKind::Rows(CollectedRows::default().into_result_set(None))
             }
-            (None, RequestKind::Request | RequestKind::Execute) => OutcomeKind::Changes(WriteCounters {
+            (None, _) => OutcomeKind::Changes(WriteCounters {
                 last_insert_id: self.engine.last_rowid(),
                 rows_affected: self.changes,
             }),
@@ -780,13 +804,6 @@ impl<'a> EntryExecutor<'a> {
 pub(crate) fn local_random() -> u64 {
     use std::hash::BuildHasher as _;
     std::hash::RandomState::new().hash_one(0)
-}
-
-fn make_timed_result(kind: OutcomeKind, started_at: Instant) -> StatementResult {
-    StatementResult {
-        kind: Some(kind),
-        elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
-    }
 }
 
 impl StatementOutput {

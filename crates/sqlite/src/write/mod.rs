@@ -4,7 +4,7 @@
 //! `script` loads an SQL dump, and `transaction` replays an interactive transaction. All three run their statements
 //! through the loop in `statement`.
 
-mod alter_column;
+pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod budget;
 pub(crate) mod changes;

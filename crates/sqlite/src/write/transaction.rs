@@ -182,7 +182,7 @@ impl TransactionRun {
             steps => steps,
         };
         let mut summary = ExecutionSummary {
-            is_read_only: self.is_read_only,
+            is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             query_ticks: query_steps.div_ceil(STEPS_PER_TICK as u64),
             ..ExecutionSummary::default()
         };
@@ -431,7 +431,9 @@ impl DatabaseWriter {
             state.last_rowid = after.last_insert_rowid;
             state.changes = after.changes;
         }
-        state.total_changes += after.total_changes - before.total_changes;
+        // The client supplies the initial counters, so they can have any value.
+        let added = after.total_changes.wrapping_sub(before.total_changes);
+        state.total_changes = state.total_changes.wrapping_add(added);
         let mut effect_hash = EffectHash::new(effect);
         effect_hash.add_changes(&WriteCounters {
             last_insert_id: after.last_insert_rowid,

@@ -258,6 +258,9 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        if let Some(session) = &request.session {
+            engine.apply_settings(self.settings.overridden_by(session))?;
+        }
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, || {

@@ -22,8 +22,8 @@ use std::time::Duration;
 
 use command::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
 use command::request::{
-    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply,
-    steps_for_timeout,
+    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
+    StatementResult, WriteReply, steps_for_timeout,
 };
 use net::BoxFuture;
 use prost::Message;
@@ -259,6 +259,27 @@ impl InteractiveTransaction {
                 self.lock_guard = None;
             }
             executed
+        })
+    }
+
+    /// Describes `statement` against the schema that this transaction sees. Returns `None` if a reader can describe the
+    /// statement instead. Dropping the returned future before it completes aborts the transaction.
+    pub fn describe(
+        &mut self,
+        statement: String,
+    ) -> BoxFuture<'_, Result<Option<Result<StatementDescription, sqlite::SqlError>>, Error>> {
+        Box::pin(async move {
+            let state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
+                Phase::Open(state) => state,
+                other => {
+                    self.phase = other;
+                    return Ok(None);
+                }
+            };
+            let describe = move || (state.fork.describe(&statement), state);
+            let (described, state) = run_low_priority(self.node.inner.environment.runner, describe).await?;
+            self.phase = Phase::Open(state);
+            Ok(described)
         })
     }
 

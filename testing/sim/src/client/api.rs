@@ -48,6 +48,7 @@ impl SimClient {
         let endpoint = match kind {
             RequestKind::Execute => "execute",
             RequestKind::Request => "request",
+            RequestKind::Query => "query",
         };
         let path = format!("/db/{endpoint}?{TIMEOUT_PARAMETER}&atomic={is_atomic}");
         let was_untrusted = is_any_database_corrupt(&self.world);

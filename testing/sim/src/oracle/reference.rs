@@ -284,7 +284,7 @@ impl ReferenceDatabase {
             (Ok(()), RequestKind::Execute) if has_columns && !is_readonly => {
                 Ok(OutcomeKind::Rows(to_rows(statement, None)))
             }
-            (Ok(()), RequestKind::Request | RequestKind::Execute) => Ok(self.counters_result()),
+            (Ok(()), _) => Ok(self.counters_result()),
         }
     }
 
@@ -344,7 +344,7 @@ impl ReferenceDatabase {
     /// Returns the result of a statement that does nothing.
     fn empty_result(&self, kind: RequestKind) -> OutcomeKind {
         match kind {
-            RequestKind::Request => OutcomeKind::Rows(ResultSet::default()),
+            RequestKind::Request | RequestKind::Query => OutcomeKind::Rows(ResultSet::default()),
             RequestKind::Execute => self.counters_result(),
         }
     }

@@ -248,6 +248,7 @@ pub fn format_script(writes: &[WriteRequest], foreign_keys: bool) -> String {
         let kind = match write.kind() {
             RequestKind::Execute => "execute",
             RequestKind::Request => "request",
+            RequestKind::Query => "query",
         };
         // Writing to a `String` cannot fail.
         let _ = writeln!(

@@ -1,0 +1,421 @@
+//! A session is Quorlite's equivalent of a SQLite connection. Every front end runs SQL through a [`Session`].
+//!
+//! A SQLite connection remembers its open transaction and savepoints, PRAGMAs such as `foreign_keys`, and counters such
+//! as `last_insert_rowid()`. Quorlite has no such connection, because each statement may run on a different node. The
+//! client therefore carries this [`SessionState`] and sends it with each request, so a session never expires, survives
+//! restarts, and can continue on any node.
+//!
+//! ```text
+//!  BEGIN, COMMIT, ROLLBACK, PRAGMA foreign_keys=… ──► change the state
+//!  any other statement ─┬─ in a transaction ────────► the node that owns the transaction
+//!                       └─ otherwise ───────────────► a reader or the log, with the session's settings and counters
+//! ```
+//!
+//! Invariants:
+//!
+//! * If the server aborts a transaction, e.g. after a timeout, the transaction stays open in the session. As in
+//!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
+//!   be committed individually.
+//! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
+
+mod state;
+
+use command::error::SqlError;
+use command::request::{
+    Cell, OutcomeKind, RequestKind, ResultSet, Row, Statement, StatementDescription, StatementResult, Value,
+    WriteCounters, WriteReply,
+};
+use sql::{BeginMode, Control, Setting, StatementKind};
+
+use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
+use crate::transaction::{BeginTransaction, TransactionReply, TransactionToken};
+use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
+
+pub use self::state::SessionState;
+
+const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the end of its transaction; run BEGIN before you create it, and COMMIT after \
+     its last use";
+const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
+     statements; send them separately";
+const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
+const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
+    "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
+
+/// A session, together with the service and the client that it uses while one request is being handled.
+pub struct Session<'r> {
+    service: &'r Service,
+    caller: &'r Caller,
+    /// The state to continue from in the client's next request.
+    pub state: SessionState,
+    /// Whether the client sends no further requests, in which case it can use TEMP objects without BEGIN.
+    pub is_last_request: bool,
+}
+
+/// The results of a request.
+#[derive(Debug)]
+pub enum SqlResponse {
+    /// The buffered results of statements that ran through the log or in a transaction, or that changed the session.
+    Reply(WriteReply),
+    /// The encoded results of statements that ran on a reader.
+    Rows(ResponseBody),
+}
+
+/// The statements of a request that change the session, each with the position of its SQL string.
+type SessionChanges = Vec<(usize, StatementKind)>;
+
+impl<'r> Session<'r> {
+    /// Continues the session whose state is `state`.
+    pub fn resume(service: &'r Service, caller: &'r Caller, state: SessionState) -> Self {
+        Self {
+            service,
+            caller,
+            state,
+            is_last_request: false,
+        }
+    }
+
+    /// Runs the statements of `sql` under the rules of `kind`. `encoder` encodes any results that come from a reader.
+    ///
+    /// A statement that begins or ends an interactive transaction must be the only statement of its request. A request
+    /// with several statements can instead contain a whole transaction, from BEGIN to COMMIT.
+    ///
+    /// # Errors
+    ///
+    /// The error of a statement is part of the response. This method fails if the request as a whole fails, and
+    /// [`Error::outcome`] then reports whether it may have taken effect.
+    pub async fn run<E: ResultEncoder>(
+        &mut self,
+        kind: RequestKind,
+        sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<SqlResponse>, Error> {
+        if self.state.context.is_none() && self.state.transaction.is_none() {
+            return self.send(kind, sql, encoder).await;
+        }
+        // Box this future, so that it does not enlarge the future of a request that has no session state.
+        Box::pin(self.run_with_state(kind, sql, encoder)).await
+    }
+
+    async fn run_with_state<E: ResultEncoder>(
+        &mut self,
+        kind: RequestKind,
+        mut sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<SqlResponse>, Error> {
+        // An empty string has no result. Remove such strings, so that results and strings have the same positions.
+        sql.statements.retain(|statement| !statement.sql.is_empty());
+        let failed_commit = self.state.failed_commit.take();
+        let only = match sql.statements.as_slice() {
+            [only] if only.condition.is_none() => sql::classify(&only.sql),
+            _ => StatementKind::Other,
+        };
+        match (only, self.state.transaction) {
+            (StatementKind::Control(Control::Begin(mode)), None) => self.begin(mode).await,
+            (StatementKind::Control(Control::Savepoint(name)), None) => self.begin_savepoint(name, sql).await,
+            (StatementKind::Control(control), None) => self.end_without_transaction(control, failed_commit).await,
+            (StatementKind::Control(Control::Begin(_)), Some(_)) => {
+                Ok(failed("cannot start a transaction within a transaction"))
+            }
+            (StatementKind::Control(Control::Commit), Some(token)) => self.commit(token).await,
+            (StatementKind::Control(Control::Release(name)), Some(token)) if self.state.is_ended_by_release(&name) => {
+                self.commit(token).await
+            }
+            (StatementKind::Control(Control::Rollback), Some(token)) => self.rollback(token).await,
+            (StatementKind::Set(setting, is_on), None) => {
+                self.state.set(setting, is_on);
+                Ok(succeeded(0, None))
+            }
+            (StatementKind::Get(setting), None) if let Some(response) = self.report_setting(setting) => Ok(response),
+            (_, transaction) => {
+                let changes = match self.find_changes(&sql.statements) {
+                    Ok(changes) => changes,
+                    Err(message) if sql.statements.len() == 1 => return Ok(failed(message)),
+                    Err(message) => return Err(Error::new(FailureKind::Rejected, message)),
+                };
+                let served = match transaction {
+                    Some(token) => self.run_in_transaction(token, kind, sql).await?,
+                    None => self.send(kind, sql, encoder).await?,
+                };
+                self.record_changes(changes, &served.response);
+                Ok(served)
+            }
+        }
+    }
+
+    /// Describes the first statement of `text` without running it. Inside a transaction, the description reflects the
+    /// transaction's own schema changes.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] with SQLite's error if the statement cannot be prepared.
+    pub async fn describe(&self, text: &str) -> Result<StatementDescription, Error> {
+        if self.caller.identity.tables().is_some() {
+            let text = "users restricted to specific tables cannot describe statements";
+            return Err(Error::new(FailureKind::Unauthorized, text));
+        }
+        let first = sql::split_statements(text).next().unwrap_or_default();
+        if let StatementKind::Control(_) | StatementKind::Set(..) = sql::classify(first) {
+            return Ok(StatementDescription {
+                is_readonly: true,
+                ..StatementDescription::default()
+            });
+        }
+        if let Some(token) = self.state.transaction
+            && let Some(description) = self.service.describe_in_transaction(self.caller, token, first).await?
+        {
+            return Ok(description);
+        }
+        self.service.describe_statement(self.caller, first).await
+    }
+
+    /// Rolls back the open transaction, if there is one.
+    pub async fn close(&mut self) {
+        if let Some(token) = self.state.transaction {
+            // A failed rollback can be ignored, because the transaction eventually times out.
+            self.rollback(token).await.ok();
+        }
+    }
+
+    /// Runs statements outside an interactive transaction.
+    async fn send<E: ResultEncoder>(
+        &self,
+        kind: RequestKind,
+        mut sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<SqlResponse>, Error> {
+        sql.session = self.state.context;
+        let served = self.service.run_statements(self.caller, kind, sql, encoder).await?;
+        served.try_map(|response| match response {
+            OperationResponse::Reply(reply) => Ok(SqlResponse::Reply(reply)),
+            OperationResponse::Body(body) => Ok(SqlResponse::Rows(body)),
+            OperationResponse::Transaction(_) => {
+                Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
+            }
+        })
+    }
+
+    /// Finds the statements that will change the session if they succeed. Returns an error message if the session
+    /// cannot run one of the statements.
+    fn find_changes(&self, statements: &[Statement]) -> Result<SessionChanges, &'static str> {
+        if self.state.context.is_none() {
+            return Ok(Vec::new());
+        }
+        let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
+        let mut kinds = statements.iter().enumerate().flat_map(|(position, statement)| {
+            sql::split_statements(&statement.sql).map(move |text| (position, sql::classify(text)))
+        });
+        let (mut changes, mut is_in_transaction) = (Vec::new(), self.state.transaction.is_some());
+        let has_savepoints = !self.state.savepoints.is_empty();
+        let is_single = matches!(statements, [only] if sql::split_statements(&only.sql).nth(1).is_none());
+        let check = |(position, kind)| {
+            match &kind {
+                StatementKind::Control(Control::Begin(_)) => is_in_transaction = true,
+                StatementKind::Control(Control::Commit | Control::Rollback) => {
+                    is_in_transaction = self.state.transaction.is_some();
+                }
+                StatementKind::Control(_) if !has_savepoints => {}
+                StatementKind::Control(_) if !is_single => return Err(SAVEPOINT_NOT_SEPARATE_MESSAGE),
+                StatementKind::Control(Control::Savepoint(name)) if !self.state.has_room_for_savepoint(name) => {
+                    return Err(TOO_MANY_SAVEPOINTS_MESSAGE);
+                }
+                // The object would be gone by the next request, which often drops the table that it is a copy of.
+                StatementKind::CreateTemp if !is_in_transaction && !self.is_last_request => {
+                    return Err(TEMP_NEEDS_TRANSACTION_MESSAGE);
+                }
+                // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
+                StatementKind::Set(Setting::ForeignKeys, _) if is_in_transaction => {}
+                StatementKind::Set(..) | StatementKind::Control(_) => changes.push((position, kind)),
+                _ => {}
+            }
+            Ok(())
+        };
+        run_cpu_bound(bytes as u64, || kinds.try_for_each(check))?;
+        Ok(changes)
+    }
+
+    /// Updates the state after a request, with its counters and with those of its `changes` that succeeded.
+    fn record_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
+        let results = match response {
+            SqlResponse::Reply(reply) if reply.error.as_ref().is_some_and(|error| error.code == REPLY_NOT_KEPT) => None,
+            SqlResponse::Reply(reply) => Some(&reply.outcomes),
+            SqlResponse::Rows(_) => None,
+        };
+        for (position, kind) in changes {
+            let is_success = |result: &StatementResult| result.error().is_none();
+            match kind {
+                _ if results.is_some_and(|results| !results.get(position).is_some_and(is_success)) => {}
+                StatementKind::Set(setting, is_on) => self.state.set(setting, is_on),
+                StatementKind::Control(control) => self.state.track_savepoint(control),
+                _ => {}
+            }
+        }
+        let last = results.and_then(|results| results.last()?.counters);
+        if let (Some(context), Some(counters)) = (&mut self.state.context, last) {
+            context.counters = counters;
+        }
+    }
+
+    /// Returns the result of `PRAGMA name`, unless the database must provide it because the session has not changed the
+    /// setting.
+    fn report_setting(&self, setting: Setting) -> Option<Served<SqlResponse>> {
+        // SQLite has no way to read `case_sensitive_like`.
+        let is_on = self
+            .state
+            .get(setting)
+            .filter(|_| setting != Setting::CaseSensitiveLike)?;
+        let value = Some(Value::Integer(is_on.into()));
+        Some(single_result(OutcomeKind::Rows(ResultSet {
+            names: vec![setting.name().to_owned()],
+            types: vec![String::new()],
+            rows: vec![Row {
+                cells: vec![Cell { value }],
+            }],
+            error: None,
+        })))
+    }
+
+    async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
+        let begin = BeginTransaction {
+            counters: self.state.context.map(|context| context.counters),
+            foreign_keys: self.state.get(Setting::ForeignKeys),
+            ..BeginTransaction::new(mode.into())
+        };
+        let served = self.service.begin(self.caller, begin).await?;
+        self.state.transaction = served.response.token;
+        self.state.has_unsent_settings = true;
+        Ok(succeeded(0, served.served_by))
+    }
+
+    /// Handles a SAVEPOINT outside a transaction by beginning a transaction, as SQLite does.
+    async fn begin_savepoint(&mut self, name: String, sql: SqlRequest) -> Result<Served<SqlResponse>, Error> {
+        if !self.state.has_room_for_savepoint(&name) {
+            return Ok(failed(TOO_MANY_SAVEPOINTS_MESSAGE));
+        }
+        let begun = self.begin(BeginMode::Deferred).await?;
+        let Some(token) = self.state.transaction else {
+            return Ok(begun);
+        };
+        let served = self.run_in_transaction(token, RequestKind::Execute, sql).await;
+        match served.as_ref().map(|served| &served.response) {
+            Ok(SqlResponse::Reply(reply)) if reply.outcomes.iter().all(|result| result.error().is_none()) => {
+                self.state.savepoints = vec![name];
+            }
+            Ok(_) | Err(_) => self.close().await,
+        }
+        served
+    }
+
+    async fn run_in_transaction(
+        &mut self,
+        token: TransactionToken,
+        kind: RequestKind,
+        sql: SqlRequest,
+    ) -> Result<Served<SqlResponse>, Error> {
+        if self.state.is_aborted {
+            return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
+        }
+        // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
+        // transaction's snapshot.
+        let settings = match self.state.has_unsent_settings {
+            true => self.state.pragmas(),
+            false => Vec::new(),
+        };
+        let settings_count = settings.len();
+        let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();
+        let ran = self.service.transact(self.caller, token, statements, kind).await;
+        let served = ran.inspect_err(|error| match error.kind() {
+            FailureKind::TransactionCommitted => self.state.set_transaction(None),
+            FailureKind::TransactionAborted => self.state.is_aborted = true,
+            _ => {}
+        })?;
+        self.state.has_unsent_settings = false;
+        // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
+        self.state.set_transaction(served.response.token);
+        served.try_map(|mut reply: TransactionReply| {
+            reply.results.drain(..settings_count.min(reply.results.len()));
+            if let Some(last) = reply.results.last_mut() {
+                last.counters = reply.counters;
+            }
+            Ok(SqlResponse::Reply(WriteReply {
+                outcomes: reply.results,
+                ..WriteReply::default()
+            }))
+        })
+    }
+
+    /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
+    async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
+        let committed = if self.state.is_aborted {
+            self.close().await;
+            Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
+        } else {
+            self.service.commit(self.caller, token).await
+        };
+        match committed.as_ref().map_err(Error::kind) {
+            Err(FailureKind::Rejected | FailureKind::Unauthorized) => {}
+            Ok(_) => self.state.set_transaction(None),
+            Err(_) => {
+                self.state.set_transaction(None);
+                self.state.failed_commit = Some(token);
+            }
+        }
+        committed.map(|served| succeeded(served.response.index, served.served_by))
+    }
+
+    /// Rolls back the transaction. The session returns to autocommit mode even if the rollback fails, e.g. because
+    /// there is no leader.
+    async fn rollback(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
+        self.state.set_transaction(None);
+        self.service.rollback(self.caller, token).await?;
+        Ok(succeeded(0, None))
+    }
+
+    /// Handles COMMIT, ROLLBACK or RELEASE in autocommit mode. Directly after a failed COMMIT, they refer to the
+    /// transaction of that COMMIT: clients send ROLLBACK to clean up, or COMMIT to resolve an unknown outcome.
+    async fn end_without_transaction(
+        &mut self,
+        control: Control,
+        failed_commit: Option<TransactionToken>,
+    ) -> Result<Served<SqlResponse>, Error> {
+        match (control, failed_commit) {
+            (Control::Commit | Control::Release(_), Some(token)) => self.commit(token).await,
+            (Control::Rollback | Control::RollbackTo(_), Some(token)) => {
+                let rolled_back = self.rollback(token).await;
+                self.state.failed_commit = rolled_back.is_err().then_some(token);
+                rolled_back
+            }
+            (Control::Commit, None) => Ok(failed("cannot commit - no transaction is active")),
+            (Control::Release(name) | Control::RollbackTo(name), _) => {
+                Ok(failed(&format!("no such savepoint: {name}")))
+            }
+            _ => Ok(failed("cannot rollback - no transaction is active")),
+        }
+    }
+}
+
+/// Returns the response to a statement that the session carried out itself. `index` is the log index of a COMMIT.
+fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
+    let reply = WriteReply {
+        outcomes: vec![StatementResult::new(OutcomeKind::Changes(WriteCounters::default()))],
+        index,
+        error: None,
+    };
+    let response = SqlResponse::Reply(reply);
+    Served { response, served_by }
+}
+
+/// Returns the response to a statement that the session rejected.
+fn failed(message: &str) -> Served<SqlResponse> {
+    single_result(OutcomeKind::Error(SqlError::new(message)))
+}
+
+fn single_result(outcome: OutcomeKind) -> Served<SqlResponse> {
+    let reply = WriteReply {
+        outcomes: vec![StatementResult::new(outcome)],
+        ..WriteReply::default()
+    };
+    Served {
+        response: SqlResponse::Reply(reply),
+        served_by: None,
+    }
+}

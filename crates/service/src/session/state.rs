@@ -1,0 +1,143 @@
+//! The state of a session, and the text form in which a client carries it between requests.
+//!
+//! The text is not signed, because it grants nothing that the client could not request directly.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use command::request::SessionContext;
+use prost::Message as _;
+use sql::{Control, Setting};
+
+use crate::transaction::TransactionToken;
+use crate::{Error, FailureKind};
+
+/// Maximum encoded size of the state after a SAVEPOINT. The state must fit in an HTTP header.
+const ENCODED_BYTES_MAX: usize = 16 * 1024;
+
+/// Maximum length of the text form, which bounds the memory that decoding uses.
+const TEXT_BYTES_MAX: usize = 2 * ENCODED_BYTES_MAX;
+
+/// Everything that a session remembers between requests.
+///
+/// The default state belongs to a session that ends with its request, such as a plain request to `/db/execute`. As in
+/// rqlite, such a session shares the cluster's counters, and its PRAGMAs last only for the request.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct SessionState {
+    /// The settings and counters, or `None` if the session ends with its request.
+    #[prost(message, optional, tag = "1")]
+    pub(super) context: Option<SessionContext>,
+    #[prost(message, optional, tag = "2")]
+    pub(super) transaction: Option<TransactionToken>,
+    /// The names of the open savepoints, outermost first. Tracked only if SAVEPOINT started the transaction, because
+    /// releasing the outermost savepoint then commits the transaction.
+    #[prost(string, repeated, tag = "3")]
+    pub(super) savepoints: Vec<String>,
+    /// Whether the open transaction has not received the session's settings yet.
+    #[prost(bool, tag = "4")]
+    pub(super) has_unsent_settings: bool,
+    /// The transaction that the previous statement failed to commit.
+    #[prost(message, optional, tag = "5")]
+    pub(super) failed_commit: Option<TransactionToken>,
+    /// Whether the client has been told that the open transaction was aborted. The node that owns the transaction may
+    /// not know, e.g. if the transaction was aborted through the log because that node was unreachable.
+    #[prost(bool, tag = "6")]
+    pub(super) is_aborted: bool,
+}
+
+impl SessionState {
+    /// Returns the state of a new session that outlasts its first request. Its counters are zero, and it uses the
+    /// cluster's settings.
+    pub fn new_connection() -> Self {
+        Self {
+            context: Some(SessionContext::default()),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the token of the open transaction, or `None` in autocommit mode.
+    pub fn transaction(&self) -> Option<TransactionToken> {
+        self.transaction
+    }
+
+    /// Replaces the token of the open transaction. `None` returns the session to autocommit mode.
+    pub fn set_transaction(&mut self, token: Option<TransactionToken>) {
+        self.transaction = token;
+        if token.is_none() {
+            self.savepoints.clear();
+            (self.has_unsent_settings, self.is_aborted) = (false, false);
+        }
+    }
+
+    /// Returns whether running queries is certain to leave this state unchanged.
+    pub fn is_unchanged_by_queries(&self) -> bool {
+        self.transaction.is_none() && self.failed_commit.is_none()
+    }
+
+    /// Returns the session's value of `setting`, or `None` if the cluster's default applies.
+    pub(super) fn get(&self, setting: Setting) -> Option<bool> {
+        self.context?.setting(setting.bit())
+    }
+
+    /// Overrides `setting` for the rest of the session.
+    pub fn set(&mut self, setting: Setting, is_on: bool) {
+        if let Some(context) = &mut self.context {
+            context.overridden_settings |= setting.bit();
+            context.enabled_settings &= !setting.bit();
+            context.enabled_settings |= if is_on { setting.bit() } else { 0 };
+        }
+    }
+
+    /// Returns a PRAGMA statement for each setting that the session has overridden.
+    pub fn pragmas(&self) -> Vec<String> {
+        let pragma = |setting: Setting| Some(format!("PRAGMA {}={};", setting.name(), self.get(setting)?));
+        Setting::ALL.into_iter().filter_map(pragma).collect()
+    }
+
+    /// Returns whether `RELEASE name` commits the transaction, because `name` resolves to the savepoint that started
+    /// the transaction and not to a nested savepoint with the same name.
+    pub(super) fn is_ended_by_release(&self, name: &str) -> bool {
+        self.find_savepoint(name) == Some(0)
+    }
+
+    pub(super) fn has_room_for_savepoint(&self, name: &str) -> bool {
+        self.encoded_len() + name.len() <= ENCODED_BYTES_MAX
+    }
+
+    /// Updates the savepoint stack after `control` has succeeded.
+    pub(super) fn track_savepoint(&mut self, control: Control) {
+        let kept = match control {
+            Control::Savepoint(name) if self.transaction.is_some() => return self.savepoints.push(name),
+            Control::Release(name) => self.find_savepoint(&name),
+            Control::RollbackTo(name) => self.find_savepoint(&name).map(|index| index + 1),
+            _ => None,
+        };
+        self.savepoints.truncate(kept.unwrap_or(usize::MAX));
+    }
+
+    fn find_savepoint(&self, name: &str) -> Option<usize> {
+        self.savepoints.iter().rposition(|open| open.eq_ignore_ascii_case(name))
+    }
+}
+
+impl fmt::Display for SessionState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&URL_SAFE_NO_PAD.encode(self.encode_to_vec()))
+    }
+}
+
+impl FromStr for SessionState {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let bytes = URL_SAFE_NO_PAD
+            .decode(text)
+            .ok()
+            .filter(|_| text.len() <= TEXT_BYTES_MAX);
+        let state = bytes.and_then(|bytes| Self::decode(bytes.as_slice()).ok());
+        let state = state.filter(|state| state.context.is_some());
+        state.ok_or_else(|| Error::new(FailureKind::Rejected, "invalid session state; start a new session"))
+    }
+}
