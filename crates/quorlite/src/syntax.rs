@@ -1,7 +1,7 @@
 //! What the shell knows about SQL beyond the `sql` crate: quoting, keywords for highlighting and completion, and the
 //! position of an error in a statement.
 
-use sql::{SplitState, TokenKind, begins_with, is_one_of, lex, split_statements, tokenize, unquoted};
+use sql::{SplitState, StatementKind, TokenKind, begins_with, classify, is_one_of, lex, split_statements, tokenize};
 
 #[cfg(test)]
 mod tests;
@@ -32,35 +32,6 @@ const STATEMENT_KEYWORDS: &[&str] = &[
     "VALUES",
     "WITH",
 ];
-
-/// Session PRAGMAs: the PRAGMAs that change the behavior of later statements, and that the shell therefore remembers.
-const SESSION_PRAGMAS: &[&str] = &[
-    "case_sensitive_like",
-    "foreign_keys",
-    "ignore_check_constraints",
-    "legacy_alter_table",
-    "recursive_triggers",
-];
-
-/// A statement that begins or ends a transaction or a savepoint.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TransactionControl<'t> {
-    /// Any form of `BEGIN`, or `START TRANSACTION`.
-    Begin,
-    /// A `BEGIN`, `START` or `SAVEPOINT` statement with a syntax error. The user intended the following statements to
-    /// run in a transaction, so the shell must not run them in autocommit mode.
-    InvalidBegin,
-    /// `COMMIT` or `END`.
-    Commit,
-    /// `ROLLBACK` of the whole transaction, or `ABORT`.
-    Rollback,
-    /// `SAVEPOINT name`
-    Savepoint(&'t str),
-    /// `RELEASE name`
-    Release(&'t str),
-    /// `ROLLBACK TO name`
-    RollbackTo(&'t str),
-}
 
 /// Quotes the identifier `name` if necessary.
 pub fn quote_identifier(name: &str) -> String {
@@ -113,131 +84,37 @@ pub fn is_blank(text: &str) -> bool {
     lex(text).all(|token| token.kind.is_blank())
 }
 
-/// Words that may follow BEGIN or START. The list includes PostgreSQL's transaction options, which the shell accepts
-/// and ignores, except for `READ ONLY`.
-const BEGIN_MODIFIERS: &[&str] = &[
-    ",",
-    "COMMITTED",
-    "CONCURRENT",
-    "DEFERRABLE",
-    "DEFERRED",
-    "EXCLUSIVE",
-    "IMMEDIATE",
-    "ISOLATION",
-    "LEVEL",
-    "NOT",
-    "ONLY",
-    "READ",
-    "READONLY",
-    "REPEATABLE",
-    "SERIALIZABLE",
-    "TRANSACTION",
-    "UNCOMMITTED",
-    "WORK",
-    "WRITE",
+/// PostgreSQL's words after BEGIN or START. The shell accepts and ignores them, except for `READ ONLY`.
+#[rustfmt::skip]
+const POSTGRESQL_BEGIN_WORDS: &[&str] = &[
+    ",", "COMMITTED", "DEFERRABLE", "ISOLATION", "LEVEL", "NOT", "ONLY", "READ", "REPEATABLE", "SERIALIZABLE",
+    "TRANSACTION", "UNCOMMITTED", "WORK", "WRITE",
 ];
 
-/// Classifies `statement` if it is a transaction control statement.
-///
-/// Returns `None` for any other statement, including a trigger definition that contains `BEGIN`. Also returns `None`
-/// for a COMMIT or ROLLBACK that is followed by extra text, e.g. because the semicolon before the next statement is
-/// missing. SQLite rejects such a statement as a syntax error.
-pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'_>> {
-    let mut words = tokenize(statement);
-    let first = words.next()?.to_ascii_uppercase();
-    let rest = |skipped: &[&str]| -> Vec<&str> {
-        let mut rest = words.peekable();
-        let mut is_after_transaction = false;
-        while let Some(word) = rest.next_if(|word| is_one_of(word, skipped)) {
-            is_after_transaction = word.eq_ignore_ascii_case("TRANSACTION");
-        }
-        // SQLite allows a name after TRANSACTION and ignores it.
-        rest.next_if(|word| is_after_transaction && !is_keyword(word));
-        // The longest valid remainder of the statement has three words (`TO SAVEPOINT name`), so reading a fourth word
-        // is enough to detect extra text.
-        rest.take(4).collect()
-    };
-    match first.as_str() {
-        "BEGIN" | "START" => match rest(BEGIN_MODIFIERS)[..] {
-            [] => Some(TransactionControl::Begin),
-            _ => Some(TransactionControl::InvalidBegin),
+/// Translates PostgreSQL's transaction control, such as `START TRANSACTION` or `COMMIT WORK`, to SQLite's. Returns any
+/// other statement unchanged.
+pub fn to_sqlite_syntax(statement: &str) -> &str {
+    let rest_is_in = |known: &[&str]| tokenize(statement).skip(1).all(|word| is_one_of(word, known));
+    let verb = tokenize(statement).next().unwrap_or_default();
+    match verb.to_ascii_uppercase().as_str() {
+        "BEGIN" | "START" if rest_is_in(POSTGRESQL_BEGIN_WORDS) => match sql::contains_word(statement, "ONLY") {
+            true => "BEGIN READONLY",
+            false => "BEGIN",
         },
-        "SAVEPOINT" => match rest(&[])[..] {
-            [name] => Some(TransactionControl::Savepoint(unquoted(name))),
-            _ => Some(TransactionControl::InvalidBegin),
-        },
-        "COMMIT" | "END" => rest(&["TRANSACTION", "WORK"])
-            .is_empty()
-            .then_some(TransactionControl::Commit),
-        "RELEASE" => parse_savepoint_name(&rest(&[])).map(TransactionControl::Release),
-        "ROLLBACK" | "ABORT" => match &rest(&["TRANSACTION", "WORK"])[..] {
-            [] => Some(TransactionControl::Rollback),
-            [to, words @ ..] if to.eq_ignore_ascii_case("TO") => {
-                parse_savepoint_name(words).map(TransactionControl::RollbackTo)
-            }
-            _ => None,
-        },
-        _ => None,
+        "COMMIT" | "END" if rest_is_in(&["WORK"]) => "COMMIT",
+        "ROLLBACK" | "ABORT" if rest_is_in(&["WORK", "TRANSACTION"]) => "ROLLBACK",
+        _ => statement,
     }
 }
 
-/// Parses `[SAVEPOINT] name` and returns the name.
-fn parse_savepoint_name<'t>(words: &[&'t str]) -> Option<&'t str> {
-    match words {
-        [name] => Some(unquoted(name)),
-        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquoted(name)),
-        _ => None,
-    }
+/// Returns whether `statement` is meant to begin a transaction or a savepoint, even if it has a syntax error.
+pub fn is_meant_to_begin(statement: &str) -> bool {
+    begins_with(statement, &["BEGIN", "START", "SAVEPOINT"])
 }
 
-/// Returns whether the transaction control `statement` uses PostgreSQL syntax that SQLite does not support.
-pub fn uses_postgres_only_syntax(statement: &str) -> bool {
-    begins_with(statement, &["START", "ABORT"])
-        || tokenize(statement).any(|word| is_one_of(word, &["WORK", "ISOLATION", "READ"]))
-}
-
-/// Returns the `mode` to send to `/db/transaction` for the BEGIN `statement`, e.g. `write` for `BEGIN IMMEDIATE`.
-pub fn transaction_mode(statement: &str) -> &'static str {
-    let words: Vec<String> = tokenize(statement).map(str::to_ascii_uppercase).collect();
-    match words.get(1).map(String::as_str) {
-        Some("IMMEDIATE" | "EXCLUSIVE") => "write",
-        Some("CONCURRENT") => "concurrent",
-        Some("READONLY") => "read",
-        // `BEGIN READ ONLY` is PostgreSQL's syntax for a read-only transaction.
-        _ if words.windows(2).any(|pair| pair == ["READ", "ONLY"]) => "read",
-        _ => "deferred",
-    }
-}
-
-/// If `statement` sets one of the `SESSION_PRAGMAS`, returns the PRAGMA's name in lower case.
-pub fn session_pragma_name(statement: &str) -> Option<String> {
-    let words: Vec<&str> = tokenize(statement).take(5).collect();
-    let ([pragma, name, "=" | "(", ..] | [pragma, _, ".", name, "=" | "("]) = words.as_slice() else {
-        return None;
-    };
-    let name = unquoted(name).to_ascii_lowercase();
-    (pragma.eq_ignore_ascii_case("PRAGMA") && SESSION_PRAGMAS.contains(&name.as_str())).then_some(name)
-}
-
-/// Returns whether the PRAGMA assignment `statement` turns its setting on, as in `PRAGMA foreign_keys=ON`.
-pub fn pragma_enables_setting(statement: &str) -> bool {
-    let value = tokenize(statement).skip_while(|word| !["=", "("].contains(word)).nth(1);
-    let value = value.unwrap_or_default().trim_matches(['\'', '"']);
-    is_one_of(value, &["ON", "YES", "TRUE"]) || value.parse::<i64>().is_ok_and(|number| number != 0)
-}
-
-/// Returns whether `statement` is `PRAGMA writable_schema`. SQL dumps use this PRAGMA to insert the definitions of
-/// virtual tables directly into `sqlite_schema`.
-pub fn is_writable_schema_pragma(statement: &str) -> bool {
-    let mut words = tokenize(statement);
-    let mut next_is = |word: &str| words.next().is_some_and(|found| found.eq_ignore_ascii_case(word));
-    next_is("PRAGMA") && next_is("writable_schema")
-}
-
-/// Returns whether the effect of `statement` can depend on one of the `SESSION_PRAGMAS`. This is assumed for every
-/// write except PRAGMA and VACUUM.
-pub fn depends_on_pragmas(statement: &str) -> bool {
-    !is_read_only(statement) && !begins_with(statement, &["PRAGMA", "VACUUM"])
+/// Returns whether `statement` begins or ends a transaction or a savepoint.
+pub fn is_control(statement: &str) -> bool {
+    matches!(classify(statement), StatementKind::Control(_))
 }
 
 /// Returns whether `statement` starts with CREATE, DROP or ALTER, and therefore may change the schema.
@@ -245,31 +122,21 @@ pub fn changes_schema(statement: &str) -> bool {
     begins_with(statement, &["CREATE", "DROP", "ALTER"])
 }
 
-/// Returns whether every statement in `text` starts with SELECT, WITH, VALUES, EXPLAIN or PRAGMA. Such a statement may
-/// still write, e.g. `WITH … DELETE`; [`is_read_only`] is the stricter check.
+/// Returns whether a user who may only read can be expected to run every statement in `text`.
 pub fn looks_like_query(text: &str) -> bool {
-    const QUERY_KEYWORDS: [&str; 5] = ["SELECT", "WITH", "VALUES", "EXPLAIN", "PRAGMA"];
-    split_statements(text).all(|statement| begins_with(statement, &QUERY_KEYWORDS))
+    split_statements(text).all(|statement| {
+        matches!(
+            classify(statement),
+            StatementKind::Query | StatementKind::Get(_) | StatementKind::Set(..)
+        )
+    })
 }
 
-/// Returns whether `statement` appears to be read-only, based on its tokens. Unlike [`looks_like_query`], returns false
-/// for a PRAGMA that contains `=` and for a `WITH` statement that writes.
-pub fn is_read_only(statement: &str) -> bool {
-    let changes = |word| is_one_of(word, &["INTO", "UPDATE", "DELETE"]);
-    let is_setting = begins_with(statement, &["PRAGMA"]) && tokenize(statement).any(|word| word == "=");
-    looks_like_query(statement)
-        && !is_setting
-        && !(begins_with(statement, &["WITH"]) && tokenize(statement).any(changes))
-}
-
-/// Returns whether the last statement in `text`, ignoring transaction control, can change rows. For other statements,
-/// `rows_affected` in the response is left over from an earlier write, so the shell must not display it.
+/// Returns whether the last statement in `text` can change rows. For other statements, `rows_affected` in the response
+/// is left over from an earlier write, so the shell must not display it.
 pub fn changes_rows(text: &str) -> bool {
-    const WRITE_KEYWORDS: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"];
-    let last = split_statements(text)
-        .filter(|statement| parse_transaction_control(statement).is_none())
-        .last();
-    last.is_some_and(|statement| begins_with(statement, &WRITE_KEYWORDS))
+    let last = split_statements(text).last().map(classify);
+    matches!(last, Some(StatementKind::Insert | StatementKind::UpdateOrDelete))
 }
 
 /// All keywords of SQLite, sorted. Source: <https://sqlite.org/lang_keywords.html>.

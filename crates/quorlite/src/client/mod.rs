@@ -220,8 +220,11 @@ impl ApiClient {
         if let Some((name, password)) = &self.settings.user {
             builder = builder.basic_auth(name, Some(password));
         }
-        if let Some(token) = &request.transaction {
-            builder = builder.header("X-Quorlite-Transaction", token);
+        if let Some(state) = &request.session.state {
+            builder = builder.header(SESSION_HEADER, state);
+        }
+        if let Some(token) = &request.session.transaction {
+            builder = builder.header(TRANSACTION_HEADER, token);
         }
         if let Some(upload) = &request.upload {
             builder = builder.header(CONTENT_TYPE, upload.content_type).body(upload.open()?);
@@ -289,9 +292,32 @@ pub struct OutgoingRequest<'a> {
     pub upload: Option<Upload>,
     /// How long to wait for the response.
     pub timeout: RequestTimeout,
-    /// Token of the interactive transaction that the request belongs to. The server returns this token in its response
-    /// to `BEGIN`.
+    /// The session and the transaction that the request belongs to.
+    pub session: SessionHeaders,
+}
+
+/// The header that carries the state of a session.
+const SESSION_HEADER: &str = "x-quorlite-session";
+/// The header that carries the token of an interactive transaction.
+pub const TRANSACTION_HEADER: &str = "x-quorlite-transaction";
+
+/// The values that the server returns with each response in a session, and expects with the next request.
+#[derive(Debug, Clone, Default)]
+pub struct SessionHeaders {
+    /// The opaque state of the session, or `None` for a request that does not belong to a session.
+    state: Option<String>,
+    /// The token of the open transaction.
     pub transaction: Option<String>,
+}
+
+impl SessionHeaders {
+    /// Returns the headers that start a session.
+    pub fn new_session() -> SessionHeaders {
+        SessionHeaders {
+            state: Some("new".to_owned()),
+            transaction: None,
+        }
+    }
 }
 
 /// The timeout for the response headers, and for each later read of the body.
@@ -313,7 +339,7 @@ impl<'a> OutgoingRequest<'a> {
             path,
             upload: None,
             timeout: RequestTimeout::Default,
-            transaction: None,
+            session: SessionHeaders::default(),
         }
     }
 
@@ -324,7 +350,7 @@ impl<'a> OutgoingRequest<'a> {
             path,
             upload: upload.into(),
             timeout: RequestTimeout::Default,
-            transaction: None,
+            session: SessionHeaders::default(),
         }
     }
 
@@ -336,10 +362,16 @@ impl<'a> OutgoingRequest<'a> {
     /// Marks the request as part of the interactive transaction whose token is `transaction`. `None` means no
     /// transaction.
     pub fn in_transaction(self, transaction: Option<&str>) -> OutgoingRequest<'a> {
-        OutgoingRequest {
+        self.in_session(&SessionHeaders {
+            state: None,
             transaction: transaction.map(str::to_owned),
-            ..self
-        }
+        })
+    }
+
+    /// Marks the request as the next request of a session.
+    pub fn in_session(self, headers: &SessionHeaders) -> OutgoingRequest<'a> {
+        let session = headers.clone();
+        OutgoingRequest { session, ..self }
     }
 }
 
@@ -371,6 +403,14 @@ impl<'c> StreamedResponse<'c> {
     /// Returns a header's value, if it is present and valid text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
+    }
+
+    /// Returns the headers for the session's next request, or `None` if the request did not reach a session.
+    pub fn session_headers(&self) -> Option<SessionHeaders> {
+        Some(SessionHeaders {
+            state: Some(self.header(SESSION_HEADER)?.to_owned()),
+            transaction: self.header(TRANSACTION_HEADER).map(str::to_owned),
+        })
     }
 
     /// Returns the body length in bytes, if the server sent it.

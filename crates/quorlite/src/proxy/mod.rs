@@ -680,7 +680,10 @@ impl RetryPolicy {
         let path = head.uri.path();
         let query = head.uri.query().unwrap_or_default();
         let is_queued = form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == "queue");
-        if head.method.is_safe() || path.starts_with("/db/query") {
+        if head.headers.contains_key(crate::client::TRANSACTION_HEADER) {
+            // A statement in an interactive transaction cannot have an idempotency key.
+            RetryPolicy::IfNoEffect
+        } else if head.method.is_safe() || path.starts_with("/db/query") {
             RetryPolicy::Always
         } else if head.method == Method::POST
             && (path.starts_with("/db/request") || (path.starts_with("/db/execute") && !is_queued))

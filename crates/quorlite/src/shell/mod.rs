@@ -106,6 +106,7 @@ fn run_session(name: ProgramName, source: InputSource, options: Options) -> Resu
     }
     let mut session = Session::new(client, name, options.mode, is_interactive, source);
     session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
+    session.is_single_command = options.statements.len() == 1;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
         match is_interactive {
@@ -336,6 +337,8 @@ pub struct Session {
     pub schema: Rc<SchemaCache>,
     /// State of the current transaction.
     pub transaction: ShellTransaction,
+    /// Whether the whole input is a single `-e` argument.
+    is_single_command: bool,
     /// Whether `.read` is running a file.
     pub is_reading_file: bool,
     /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
@@ -388,7 +391,8 @@ impl Session {
             },
             is_interactive,
             source,
-            transaction: ShellTransaction::default(),
+            transaction: ShellTransaction::new(),
+            is_single_command: false,
             is_reading_file: false,
             is_read_only_user: false,
             last_sql: String::new(),
@@ -459,7 +463,11 @@ impl Session {
         if batch.texts.iter().any(|text| syntax::changes_schema(text)) {
             self.schema.invalidate();
         }
-        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| syntax::looks_like_query(text));
+        let is_read = !self.settings.forcewrites
+            && batch
+                .texts
+                .iter()
+                .all(|text| syntax::looks_like_query(text) || syntax::is_control(text));
         let path = match self.settings.forcewrites {
             true => "db/execute",
             false if is_read && self.is_read_only_user => "db/query",
@@ -594,8 +602,8 @@ impl Session {
             .map_err(ClientError::Output)
     }
 
-    /// Prints `error` and increments the session's error count. If a script's transaction is being buffered, also marks
-    /// that transaction as failed, so that it cannot commit. A broken output pipe is not reported as an error, but it
+    /// Prints `error` and increments the session's error count. If a script's transaction is in progress, also
+    /// fails that transaction, so that it cannot commit. A broken output pipe is not reported as an error, but it
     /// ends a non-interactive session.
     pub fn report_error(&mut self, error: &ClientError) {
         if let ClientError::Output(io_error) = error
@@ -606,7 +614,7 @@ impl Session {
             return;
         }
         self.error_count += 1;
-        self.transaction.mark_failed(&error.to_string());
+        transaction::fail_script_transaction(self, &error.to_string());
         let prefix = if self.is_interactive {
             colorize("ERR!", RED)
         } else {

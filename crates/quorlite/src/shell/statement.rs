@@ -32,11 +32,9 @@ pub struct RequestOutcome {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Number of statements at the start of `texts` that the shell added itself. These are PRAGMAs that the user ran
-    /// earlier in the session and that the shell resends. Their results are not printed.
-    pub hidden_count: usize,
-    /// The script position of each statement after the first `hidden_count` statements. Empty if all statements are at
-    /// the session's current position.
+    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can use TEMP tables without BEGIN.
+    pub is_whole_session: bool,
+    /// The script position of each statement. Empty if all statements are at the session's current position.
     pub locations: &'t [Option<Location>],
     /// The client-side timeout. With [`RequestTimeout::None`], the shell also raises the server-side timeout from 30
     /// seconds to ten minutes.
@@ -44,11 +42,11 @@ pub struct StatementBatch<'t> {
 }
 
 impl<'t> StatementBatch<'t> {
-    /// Creates a batch with no hidden statements and the default timeout.
+    /// Creates a batch with the default timeout.
     pub fn new(texts: &'t [&'t str]) -> StatementBatch<'t> {
         StatementBatch {
             texts,
-            hidden_count: 0,
+            is_whole_session: false,
             locations: &[],
             timeout: RequestTimeout::Default,
         }
@@ -69,10 +67,15 @@ pub fn send_and_print(
     let client = Rc::clone(&session.client);
     let texts = batch.texts;
     let path = path_with_parameters(session, path, batch);
-    let request = OutgoingRequest::post(&path, make_json_body(texts))
-        .with_timeout(batch.timeout)
-        .in_transaction(session.transaction.token());
-    let response = client.send(&request)?.error_for_status()?;
+    let mut request = OutgoingRequest::post(&path, make_json_body(texts)).with_timeout(batch.timeout);
+    if !batch.is_whole_session {
+        request = request.in_session(&session.transaction.headers);
+    }
+    let response = client.send(&request)?;
+    if let Some(headers) = response.session_headers() {
+        session.transaction.update(headers);
+    }
+    let response = response.error_for_status()?;
     let source = session.source;
     let (screen, mode) = (session.terminal_size(), session.settings.mode.clone());
     let (shows_timer, shows_last_insert_id) = (session.settings.timer, session.settings.changes);
@@ -87,7 +90,6 @@ pub fn send_and_print(
         renderer: None,
         errors: Vec::new(),
         warnings: Vec::new(),
-        hidden_count: batch.hidden_count,
         result_count: 0,
         row_count_lines: Vec::new(),
         has_successful_write: false,
@@ -105,10 +107,7 @@ pub fn send_and_print(
         session.record_error();
     }
     for (at, error) in &errors {
-        if let Some(location) = at
-            .checked_sub(batch.hidden_count)
-            .and_then(|at| batch.locations.get(at))
-        {
+        if let Some(location) = batch.locations.get(*at) {
             session.location.clone_from(location);
         }
         if screen.is_some() {
@@ -117,7 +116,9 @@ pub fn send_and_print(
             session.print_error(&format!("Error: {error}"))?;
         }
     }
-    print_warnings(session, texts, &warnings)?;
+    for warning in warnings {
+        session.print_error(&format!("Warning: {warning}"))?;
+    }
     match outcome? {
         0 => Err(ClientError::Request("the server returned no results".to_owned())),
         _ => Ok(RequestOutcome {
@@ -125,28 +126,6 @@ pub fn send_and_print(
             is_rolled_back,
         }),
     }
-}
-
-/// Prints the server's warnings. Each entry of `warnings` contains the index of a statement in `texts` and the warning
-/// for that statement.
-fn print_warnings(session: &Session, texts: &[&str], warnings: &[(usize, String)]) -> Result<(), ClientError> {
-    for (at, warning) in warnings {
-        let is_resent = texts
-            .get(*at)
-            .is_some_and(|text| syntax::session_pragma_name(text).is_some());
-        match session.source {
-            // The server warns that a PRAGMA lasts for only one request. In a script, the shell resends the PRAGMA with
-            // every write, so the warning does not apply.
-            InputSource::Script if is_resent && session.location.is_some() => {}
-            _ if is_resent => {
-                session.print_error(&format!(
-                    "Warning: {warning} (this shell repeats the PRAGMA in each later BEGIN … COMMIT transaction)"
-                ))?;
-            }
-            _ => session.print_error(&format!("Warning: {warning}"))?,
-        }
-    }
-    Ok(())
 }
 
 /// Returns `path` with the URL parameters that the session's settings and `batch` require.
@@ -213,10 +192,7 @@ struct ResultPrinter<'s> {
     /// finding an error's position in the SQL may take another request. In a script, they are also printed last, to
     /// stderr.
     errors: Vec<(usize, String)>,
-    /// Warnings with their result indexes.
-    warnings: Vec<(usize, String)>,
-    /// Number of leading results that are not printed.
-    hidden_count: usize,
+    warnings: Vec<String>,
     result_count: usize,
     /// "N rows affected" lines. They are buffered until the next table or the end of the response, because a later
     /// error may roll the writes back.
@@ -266,23 +242,17 @@ impl ResultSink for ResultPrinter<'_> {
             self.row_count_lines.clear();
             return Ok(());
         }
-        if self.result_count <= self.hidden_count {
+        let text = self.texts.get(self.result_count - 1).copied().unwrap_or_default();
+        if syntax::is_control(text) {
             return Ok(());
         }
-        let index = self.result_count - 1;
-        self.warnings.extend(summary.warning.map(|warning| (index, warning)));
+        self.warnings.extend(summary.warning);
         let time = summary.time.filter(|_| self.shows_timer);
         if summary.is_table {
             return match time {
                 Some(time) => writeln!(self.out, "Run Time: {time:.6} seconds"),
                 None => Ok(()),
             };
-        }
-        let text = self.texts.get(self.result_count - 1).copied().unwrap_or_default();
-        if (self.texts.len() > 1 || self.source == InputSource::Terminal)
-            && syntax::parse_transaction_control(text).is_some()
-        {
-            return Ok(());
         }
         let count = match summary.rows_affected {
             0 => 0,

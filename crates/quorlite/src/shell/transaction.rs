@@ -1,35 +1,37 @@
-//! Transaction handling in the shell.
+//! Sends the shell's SQL to its session on the server.
 //!
-//! When a user types `BEGIN`, the shell opens an interactive transaction on the server and runs each statement as it is
-//! entered. A script does not react to intermediate results, so the shell buffers its transaction and sends it as one
-//! request at `COMMIT`. That saves a round trip per statement, and supports `sqlite3` dumps with their PRAGMAs and
-//! virtual tables.
+//! The server's session carries out BEGIN, savepoints and PRAGMAs as a SQLite connection does. This module adds two
+//! rules of its own:
+//!
+//! * A script does not react to intermediate results, so the shell buffers a script's transaction and sends it as one
+//!   request at COMMIT. That saves a round trip per statement, and supports `sqlite3` dumps of any size. A transaction
+//!   that uses savepoints or ends with ROLLBACK runs interactively instead.
+//! * After a transaction has failed, its remaining statements are rejected. They must not run in autocommit mode.
 //!
 //! ```text
-//!        BEGIN in a script        COMMIT
-//!  None ───────────► Buffering ─────────► one atomic request
-//!    │                    ├─ ROLLBACK or end of input: nothing is sent
-//!    │                    └─ error: statements are discarded until COMMIT or ROLLBACK
-//!    │ typed BEGIN                         COMMIT
-//!    └───────────► Open: each statement runs ─────► committed, or a conflict
-//!                    └─ BEGIN fails or the server aborts: Failed, nothing runs until COMMIT, ROLLBACK or BEGIN
+//!         BEGIN in a script        COMMIT
+//!  Direct ───────────► Buffering ─────────► one atomic request
+//!    │                     ├─ SAVEPOINT, ROLLBACK: BEGIN and the buffered statements are sent ──► Direct
+//!    │                     └─ error ──┐
+//!    └─ the transaction fails ────────┴──► Failed: nothing runs until COMMIT or ROLLBACK
 //! ```
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use sql::{BeginMode, Control, Pragma, StatementKind};
+
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, StatusCode, Upload};
 use crate::shell::script::{self, Location};
-use crate::shell::statement::StatementBatch;
+use crate::shell::statement::{RequestOutcome, StatementBatch};
 use crate::shell::{InputSource, Session, transfer};
-use crate::syntax::{self, TransactionControl};
+use crate::syntax;
 
 #[cfg(test)]
 mod tests;
 
-/// Dot commands that are allowed in a buffered transaction. Any other command would run out of order, before the
+/// Dot commands that are allowed in a script's transaction. Any other command could run out of order, before the
 /// buffered statements.
-const COMMANDS_ALLOWED_WHILE_BUFFERING: &[&str] = &[".read", ".exit", ".quit"];
+const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".read", ".exit", ".quit"];
 /// Dot commands that are rejected during an interactive transaction, because they would write outside the transaction,
 /// or copy the database without the transaction's changes.
 const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
@@ -60,60 +62,64 @@ const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
 /// Maximum number of characters of a failed statement to include in the error message.
 const EXCERPT_CHARACTERS_MAX: usize = 100;
 
-/// The transaction state of a session.
-#[derive(Debug, Default)]
+/// The shell's side of its session on the server.
+#[derive(Debug)]
 pub struct ShellTransaction {
     state: State,
-    /// The latest statement that set each session PRAGMA (e.g. `PRAGMA foreign_keys=OFF`), by PRAGMA name. On the
-    /// server, a PRAGMA lasts for only one request, so the shell resends these statements with each transaction and
-    /// with each write in a script.
-    pragmas: BTreeMap<String, String>,
+    /// The headers for the next request.
+    pub headers: SessionHeaders,
+    /// The headers before the open transaction began. The shell returns to them if it abandons the transaction.
+    autocommit_headers: SessionHeaders,
+    /// Set from the start to the end of a transaction that a script began.
+    script_syntax: Option<ScriptSyntax>,
+    /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
+    /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
+    outer_savepoint: Option<(String, usize)>,
     has_failed: bool,
 }
 
 #[derive(Debug, Default)]
 enum State {
+    /// Statements are sent as they are entered, inside or outside a transaction.
     #[default]
-    None,
+    Direct,
     Buffering(BufferedTransaction),
-    Open(ServerTransaction),
-    /// BEGIN failed, or the transaction was aborted. The statements that follow were meant to be part of the
-    /// transaction, and must not run in autocommit mode.
-    Failed,
+    /// BEGIN failed, or the transaction was aborted. Contains the first error.
+    Failed(String),
 }
 
-/// An interactive transaction that is open on the server.
-#[derive(Debug, Default)]
-struct ServerTransaction {
-    token: String,
-    /// Savepoint names, outermost first.
-    savepoints: Vec<String>,
-    /// Whether a SAVEPOINT started the transaction. Releasing that savepoint commits.
-    started_by_savepoint: bool,
+/// How the statements of a script's transaction end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ScriptSyntax {
+    /// BEGIN ended with a semicolon. Every statement of the transaction must then end with a semicolon and may span
+    /// several lines, even in [`InputSource::LineMode`].
+    Semicolons,
+    Lines,
 }
 
 /// A script's transaction, which the shell buffers until COMMIT.
 #[derive(Debug, Default)]
 struct BufferedTransaction {
+    begin: String,
     statements: Vec<String>,
     /// The script position of each statement.
     locations: Vec<Option<Location>>,
     bytes: usize,
-    /// The open savepoints, outermost first. Each has its name and the number of statements that were buffered when the
-    /// savepoint was created.
-    savepoints: Vec<(String, usize)>,
-    /// Whether a SAVEPOINT started the transaction. Releasing that savepoint commits.
-    started_by_savepoint: bool,
-    /// Whether the transaction was started with `BEGIN READONLY` or `BEGIN READ ONLY`.
-    is_read_only: bool,
-    /// Whether BEGIN ended with a semicolon. If so, every statement of the transaction must end with a semicolon and
-    /// may span several lines, even in [`InputSource::LineMode`].
-    uses_semicolons: bool,
-    /// The first error, which prevents the COMMIT.
-    error: Option<String>,
 }
 
 impl ShellTransaction {
+    /// Starts a new session.
+    pub fn new() -> Self {
+        Self {
+            state: State::Direct,
+            headers: SessionHeaders::new_session(),
+            autocommit_headers: SessionHeaders::new_session(),
+            script_syntax: None,
+            outer_savepoint: None,
+            has_failed: false,
+        }
+    }
+
     /// Returns whether any transaction in the input failed or was left open. In [`InputSource::LineMode`], this makes
     /// the shell exit with code 1.
     pub fn has_failed(&self) -> bool {
@@ -123,132 +129,124 @@ impl ShellTransaction {
     /// Returns the token that identifies the session's interactive transaction on the server, or `None` if no such
     /// transaction is open.
     pub fn token(&self) -> Option<&str> {
-        match &self.state {
-            State::Open(open) => Some(&open.token),
-            State::None | State::Buffering(_) | State::Failed => None,
+        self.headers.transaction.as_deref()
+    }
+
+    /// Stores the session state from a response.
+    pub fn update(&mut self, headers: SessionHeaders) {
+        if headers.transaction.is_none() {
+            self.autocommit_headers = headers.clone();
         }
+        self.headers = headers;
     }
 
     /// Returns the prompt marker: `*` for an open transaction and `!` for a failed one.
     pub fn prompt_marker(&self) -> &'static str {
-        match self.state {
-            State::Open(_) => "*",
-            State::Failed => "!",
-            State::None | State::Buffering(_) => "",
+        match (&self.state, self.token()) {
+            (State::Failed(_), _) => "!",
+            (_, Some(_)) => "*",
+            (_, None) => "",
         }
     }
 
     /// Returns whether the next statement ends at a semicolon even in [`InputSource::LineMode`], where a statement
     /// normally ends with its line. This is the case inside a transaction whose BEGIN ended with a semicolon.
     pub fn uses_semicolons(&self) -> bool {
-        matches!(&self.state, State::Buffering(open) if open.uses_semicolons)
+        self.script_syntax == Some(ScriptSyntax::Semicolons)
     }
 
     /// Fails if the dot command `name` is not allowed in the current transaction state.
     pub fn check_command_allowed(&self, name: &str) -> Result<(), ClientError> {
-        match self.state {
-            State::Buffering(_) if !COMMANDS_ALLOWED_WHILE_BUFFERING.contains(&name) => Err(ClientError::Usage(
-                format!("{name} cannot be part of a transaction; move it before BEGIN or after COMMIT"),
-            )),
-            State::Open(_) | State::Failed if NON_TRANSACTIONAL_COMMANDS.contains(&name) => Err(ClientError::Usage(
-                format!("{name} cannot be part of a transaction; enter COMMIT or ROLLBACK first"),
-            )),
-            _ => Ok(()),
-        }
+        let advice = match self.script_syntax {
+            Some(_) if !COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION.contains(&name) => {
+                "move it before BEGIN or after COMMIT"
+            }
+            None if !self.is_autocommit() && NON_TRANSACTIONAL_COMMANDS.contains(&name) => {
+                "enter COMMIT or ROLLBACK first"
+            }
+            Some(_) | None => return Ok(()),
+        };
+        Err(ClientError::Usage(format!(
+            "{name} cannot be part of a transaction; {advice}"
+        )))
     }
 
-    /// If a transaction is being buffered, marks it as failed with `error`, so that it cannot commit.
-    pub fn mark_failed(&mut self, error: &str) {
-        if let State::Buffering(open) = &mut self.state {
-            open.mark_failed(error);
+    /// Notes that `control` is about to run. Returns COMMIT for a RELEASE that ends the transaction, and otherwise
+    /// `control` itself.
+    fn resolve_release(&mut self, control: Control) -> Control {
+        let is_autocommit = self.is_autocommit();
+        match (&control, &mut self.outer_savepoint) {
+            (Control::Savepoint(name), outer) if is_autocommit => *outer = Some((name.clone(), 1)),
+            (_, outer) if is_autocommit => *outer = None,
+            (Control::Savepoint(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count += 1,
+            (Control::Release(name), Some((outer, 1))) if name.eq_ignore_ascii_case(outer) => return Control::Commit,
+            (Control::Release(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count -= 1,
+            _ => {}
         }
+        control
     }
 
-    fn record_pragma(&mut self, statement: &str) {
-        if let Some(name) = syntax::session_pragma_name(statement) {
-            self.pragmas.insert(name, statement.to_owned());
-        }
+    fn is_autocommit(&self) -> bool {
+        matches!(self.state, State::Direct) && self.token().is_none()
     }
 }
 
 impl BufferedTransaction {
-    fn mark_failed(&mut self, error: &str) {
-        self.error.get_or_insert_with(|| error.to_owned());
-        self.statements.clear();
-    }
-
-    /// Returns whether the statement `control` commits the transaction. A COMMIT does, and so does a RELEASE of the
-    /// savepoint that started the transaction.
-    fn is_committed_by(&self, control: Option<TransactionControl<'_>>) -> bool {
-        match control {
-            Some(TransactionControl::Commit) => true,
-            Some(TransactionControl::Release(name)) => {
-                self.started_by_savepoint && self.savepoint_index(name).is_ok_and(|at| at == 0)
-            }
-            _ => false,
+    fn push(&mut self, statement: &str, location: Option<Location>) -> Result<(), ClientError> {
+        self.bytes += statement.len();
+        if self.bytes > TRANSACTION_BYTES_MAX {
+            return Err(ClientError::Usage(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
         }
-    }
-
-    /// Buffers a statement. Savepoint statements are emulated by editing the buffer.
-    fn add_statement(&mut self, statement: &str, control: Option<TransactionControl<'_>>) -> Result<(), ClientError> {
-        match control {
-            Some(TransactionControl::Begin) => return Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned())),
-            Some(TransactionControl::InvalidBegin) => return Err(invalid_begin_error(statement)),
-            Some(TransactionControl::Savepoint(name)) => self.savepoints.push((name.to_owned(), self.statements.len())),
-            Some(TransactionControl::Release(name)) => self.savepoints.truncate(self.savepoint_index(name)?),
-            Some(TransactionControl::RollbackTo(name)) => {
-                let at = self.savepoint_index(name)?;
-                self.statements.truncate(self.savepoints[at].1);
-                self.savepoints.truncate(at + 1);
-                self.bytes = self.statements.iter().map(String::len).sum();
-            }
-            _ if self.error.is_some() => {}
-            _ if self.is_read_only && !syntax::is_read_only(statement) => {
-                return Err(ClientError::Usage("attempt to write a readonly database".to_owned()));
-            }
-            _ => {
-                self.bytes += statement.len();
-                if self.bytes > TRANSACTION_BYTES_MAX {
-                    return Err(ClientError::Usage(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
-                }
-                self.statements.push(statement.to_owned());
-            }
-        }
+        self.statements.push(statement.to_owned());
+        self.locations.push(location);
         Ok(())
     }
 
-    fn savepoint_index(&self, name: &str) -> Result<usize, ClientError> {
-        let found = self
-            .savepoints
-            .iter()
-            .rposition(|(savepoint, _)| savepoint.eq_ignore_ascii_case(name));
-        found.ok_or_else(|| no_such_savepoint_error(name))
+    /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
+    /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
+    /// tables. However, it returns no rows.
+    fn needs_load(&self) -> bool {
+        let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
+        let is_query = |text: &String| sql::classify(text) == StatementKind::Query;
+        let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
+        is_large && !self.statements.iter().any(is_query) || self.statements.iter().any(writes_schema)
     }
 }
 
-/// Runs the SQL in `text`. Statements inside a script's transaction are buffered until COMMIT, and all other statements
-/// run immediately.
+/// Runs the SQL in `text`.
 ///
 /// # Errors
 ///
 /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
 /// instead.
 pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
-    let statements: Vec<&str> = sql::split_statements(text).collect();
-    let is_complete = sql::is_complete(text);
-    if matches!(session.transaction.state, State::None) && can_send_in_one_request(&statements) {
-        return run_immediately(session, text, &statements);
+    let statements: Vec<&str> = sql::split_statements(text).map(syntax::to_sqlite_syntax).collect();
+    if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
+        return run_in_one_request(session, text, &statements);
     }
     let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
-    if is_typed || matches!(session.transaction.state, State::Open(_) | State::Failed) {
-        return run_typed_statements(session, &statements);
-    }
+    let syntax = match sql::is_complete(text) {
+        true => ScriptSyntax::Semicolons,
+        false => ScriptSyntax::Lines,
+    };
     let errors_before = session.error_count;
     for statement in statements {
+        // Statements that were typed or pasted together also stop at the first error, because a later COMMIT would
+        // commit a partial transaction.
+        if is_typed && session.error_count > errors_before {
+            return session.print_error("The statements after the failed one were not run.");
+        }
         if session.should_stop_script(errors_before) {
             break;
         }
-        match run_script_statement(session, statement, is_complete) {
+        if !is_typed && session.transaction.is_autocommit() && syntax::is_meant_to_begin(statement) {
+            session.transaction.script_syntax = Some(syntax);
+        }
+        let outcome = run_statement(session, statement);
+        if session.transaction.is_autocommit() {
+            session.transaction.script_syntax = None;
+        }
+        match outcome {
             Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
             Err(error) => script::report_statement_error(session, &error),
             Ok(()) => {}
@@ -257,195 +255,204 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
     Ok(())
 }
 
-/// Runs statements that were typed or pasted together. Stops at the first error, because a later COMMIT would commit a
-/// partial transaction.
-fn run_typed_statements(session: &mut Session, statements: &[&str]) -> Result<(), ClientError> {
-    for (index, statement) in statements.iter().enumerate() {
-        let errors_before = session.error_count;
-        let outcome = run_typed_statement(session, statement);
-        let has_failed = outcome.is_err() || session.error_count > errors_before;
-        if has_failed && index + 1 < statements.len() {
-            session.print_error("The statements after the failed one were not run.")?;
+/// Returns whether `statements` can be sent in one atomic request. This is the case if they leave no transaction open,
+/// and use no savepoints or special transaction modes.
+fn can_send_in_one_request(statements: &[&str]) -> bool {
+    let mut is_open = false;
+    for statement in statements {
+        match sql::classify(statement) {
+            StatementKind::Control(Control::Begin(BeginMode::Deferred | BeginMode::Immediate)) => is_open = true,
+            StatementKind::Control(Control::Commit | Control::Rollback) => is_open = false,
+            StatementKind::Control(_) => return false,
+            _ if syntax::is_meant_to_begin(statement) => return false,
+            _ => {}
         }
-        if has_failed {
-            return outcome;
+    }
+    !is_open
+}
+
+/// Sends `statements`, which were split from `text`, as one request.
+fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), ClientError> {
+    if statements.is_empty() && session.source != InputSource::LineMode {
+        return Ok(());
+    }
+    let is_transaction = statements.iter().any(|statement| syntax::is_control(statement));
+    // If the input is piped to `rqlite` (line mode), send the whole line as one string, as rqlite's shell does. The
+    // line then produces one result.
+    let line = [text];
+    let is_one_string = session.source == InputSource::LineMode && !is_transaction;
+    let outcome = session.send_batch(&StatementBatch {
+        is_whole_session: session.is_single_command && !session.is_reading_file,
+        ..StatementBatch::new(if is_one_string { &line } else { statements })
+    });
+    let has_failed = !matches!(&outcome, Ok(result) if result.error.is_none());
+    session.transaction.has_failed |= is_transaction && has_failed;
+    if outcome?.is_rolled_back {
+        session.print_error("Nothing was changed, because statements that are sent together are atomic.")?;
+    }
+    Ok(())
+}
+
+/// Runs, buffers or rejects one statement.
+fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
+    let control = match sql::classify(statement) {
+        StatementKind::Control(control) => Some(session.transaction.resolve_release(control)),
+        _ => None,
+    };
+    let is_script_transaction = session.transaction.script_syntax.is_some();
+    if control.is_none() && syntax::is_meant_to_begin(statement) {
+        let excerpt = statement_excerpt(statement);
+        let message = format!("syntax error or missing semicolon in: {excerpt}");
+        if session.transaction.is_autocommit() {
+            session.transaction.outer_savepoint = None;
+            session.transaction.state = State::Failed(message.clone());
+        }
+        return Err(ClientError::Usage(message));
+    }
+    let is_open = session.transaction.token().is_some();
+    match (&mut session.transaction.state, control) {
+        (State::Failed(_), control) => run_after_failure(session, statement, control),
+        (State::Buffering(open), None) => open.push(statement, session.location.clone()),
+        (State::Buffering(_), Some(Control::Begin(_))) => {
+            Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned()))
+        }
+        (State::Buffering(open), Some(control)) => {
+            let open = std::mem::take(open);
+            session.transaction.state = State::Direct;
+            let outcome = match control {
+                Control::Commit => commit_buffered_transaction(session, &open),
+                _ => continue_interactively(session, &open, statement),
+            };
+            session.transaction.has_failed |= outcome.is_err();
+            outcome
+        }
+        (State::Direct, Some(Control::Begin(_))) if is_open && session.is_reading_file => {
+            // Abort the transaction. Otherwise, the COMMIT in the `.read` file would also commit the statements that
+            // the user typed earlier.
+            abort(session, NESTED_TRANSACTION_MESSAGE);
+            Err(ClientError::Usage(format!(
+                "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
+            )))
+        }
+        // Only a read-only transaction makes SQLite reject a write, so such a transaction is not buffered.
+        (State::Direct, Some(Control::Begin(mode)))
+            if is_script_transaction && !is_open && mode != BeginMode::ReadOnly =>
+        {
+            session.transaction.state = State::Buffering(BufferedTransaction {
+                begin: statement.to_owned(),
+                ..BufferedTransaction::default()
+            });
+            Ok(())
+        }
+        (State::Direct, Some(Control::Commit)) if is_open => commit(session),
+        (State::Direct, Some(Control::Rollback)) if is_open => roll_back(session),
+        (State::Direct, Some(Control::Begin(_) | Control::Savepoint(_))) if !is_open => begin(session, statement),
+        (State::Direct, _) if is_open => run_in_transaction(session, &StatementBatch::new(&[statement])),
+        (State::Direct, _) => session.send_batch(&StatementBatch::new(&[statement])).map(drop),
+    }
+}
+
+/// Handles a statement while the transaction is in [`State::Failed`].
+fn run_after_failure(session: &mut Session, statement: &str, control: Option<Control>) -> Result<(), ClientError> {
+    let is_script_transaction = session.transaction.script_syntax.is_some();
+    // A file that is run by `.read` must not end a failed transaction that the user started.
+    let may_end = is_script_transaction || !session.is_reading_file;
+    match control.filter(|_| may_end) {
+        Some(Control::Rollback) => session.transaction.state = State::Direct,
+        Some(Control::Commit) => {
+            if let State::Failed(error) = std::mem::take(&mut session.transaction.state) {
+                return Err(ClientError::Usage(format!(
+                    "nothing was committed because the transaction had already failed: {error}"
+                )));
+            }
+        }
+        // The script's error has already been reported.
+        _ if is_script_transaction => {}
+        Some(Control::Begin(_)) => {
+            session.transaction.outer_savepoint = None;
+            return begin(session, statement);
+        }
+        _ => return Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
+    }
+    Ok(())
+}
+
+/// Begins a transaction on the server with `statement`, which is a BEGIN or a SAVEPOINT.
+fn begin(session: &mut Session, statement: &str) -> Result<(), ClientError> {
+    session.transaction.state = State::Direct;
+    let outcome = session.send_batch(&StatementBatch::new(&[statement]));
+    if session.transaction.token().is_none() {
+        session.transaction.state = State::Failed("the transaction could not be started".to_owned());
+        session.transaction.has_failed = true;
+        if outcome?.error.is_none() {
+            let message = "the server did not return a transaction; check that no proxy removes X-Quorlite headers";
+            return Err(ClientError::Request(message.to_owned()));
         }
     }
     Ok(())
 }
 
-/// Runs a statement that the user typed. If a transaction is open on the server, the statement runs inside that
-/// transaction.
-fn run_typed_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
-    let control = syntax::parse_transaction_control(statement);
-    if matches!(session.transaction.state, State::Failed) {
-        return match control {
-            // Reject every statement from a file run by `.read`, because the file must not end a failed transaction
-            // that the user started.
-            _ if session.is_reading_file => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
-            Some(TransactionControl::Rollback) => {
-                session.transaction.state = State::None;
-                Ok(())
+/// Runs statements in the open transaction. In a script, an error fails the whole transaction.
+fn run_in_transaction(session: &mut Session, batch: &StatementBatch<'_>) -> Result<(), ClientError> {
+    let outcome = session.send_batch(batch);
+    match &outcome {
+        Ok(RequestOutcome {
+            error: Some((_, error)),
+            ..
+        }) => fail_script_transaction(session, error),
+        // Status 409 means that the transaction has ended on the server. The response body contains the reason.
+        Err(ClientError::Status { status, body }) if *status == StatusCode::CONFLICT => {
+            let response: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
+            session.transaction.has_failed = true;
+            if session.transaction.token().is_some() {
+                abort(session, &error_message(&response));
             }
-            Some(TransactionControl::Commit) => {
-                session.transaction.state = State::None;
-                Err(ClientError::Usage(
-                    "nothing was committed because the transaction had already failed".to_owned(),
-                ))
-            }
-            Some(TransactionControl::Begin) => begin_server_transaction(session, syntax::transaction_mode(statement)),
-            _ => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
-        };
-    }
-    let State::Open(open) = &session.transaction.state else {
-        return match control {
-            Some(TransactionControl::Begin) => begin_server_transaction(session, syntax::transaction_mode(statement)),
-            Some(TransactionControl::InvalidBegin) => {
-                session.transaction.state = State::Failed;
-                Err(invalid_begin_error(statement))
-            }
-            Some(TransactionControl::Savepoint(_)) => {
-                begin_server_transaction(session, "deferred")?;
-                if let State::Open(open) = &mut session.transaction.state {
-                    open.started_by_savepoint = true;
-                }
-                run_in_transaction(session, statement, control)
-            }
-            Some(TransactionControl::Release(name) | TransactionControl::RollbackTo(name)) => {
-                Err(no_such_savepoint_error(name))
-            }
-            _ => run_immediately(session, statement, &[statement]),
-        };
-    };
-    match control {
-        Some(TransactionControl::Begin) if session.is_reading_file => {
-            // Abort the transaction. Otherwise, the COMMIT in the `.read` file would also commit the statements that
-            // the user typed earlier.
-            abort_server_transaction(session);
-            Err(ClientError::Usage(format!(
-                "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
-            )))
+            return Err(ClientError::Request(error_message(&response)));
         }
-        Some(TransactionControl::Begin) => Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned())),
-        Some(TransactionControl::Commit) => commit_server_transaction(session),
-        Some(TransactionControl::Release(name))
-            if open.started_by_savepoint && open.savepoint_index(name) == Some(0) =>
-        {
-            commit_server_transaction(session)
+        Err(error @ (ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))) => {
+            if abort(session, &error.to_string()) {
+                session.print_error("The transaction was rolled back because this statement received no response.")?;
+            }
         }
-        Some(TransactionControl::Rollback) => rollback_server_transaction(session),
-        _ => run_in_transaction(session, statement, control),
+        Ok(_) | Err(_) => {}
     }
-}
-
-fn no_such_savepoint_error(name: &str) -> ClientError {
-    ClientError::Usage(format!("no such savepoint: {name}"))
-}
-
-fn invalid_begin_error(statement: &str) -> ClientError {
-    ClientError::Usage(format!(
-        "syntax error or missing semicolon in: {}",
-        statement_excerpt(statement)
-    ))
-}
-
-/// Begins a transaction on the server, and applies the session PRAGMAs to it.
-fn begin_server_transaction(session: &mut Session, mode: &str) -> Result<(), ClientError> {
-    // Enter the failed state first, so that later statements do not run in autocommit mode if the BEGIN request fails.
-    session.transaction.state = State::Failed;
-    let mut pragmas = session.transaction.pragmas.clone();
-    // SQLite ignores `PRAGMA foreign_keys` inside a transaction, so pass it as an option of the BEGIN request.
-    let foreign_keys = pragmas
-        .remove("foreign_keys")
-        .map(|pragma| syntax::pragma_enables_setting(&pragma));
-    let body = serde_json::json!({ "mode": mode, "foreign_keys": foreign_keys }).to_string();
-    let response = session
-        .client
-        .send(&OutgoingRequest::post("db/transaction", Upload::json(body)))?;
-    let response = response.error_for_status()?.json()?;
-    let Some(token) = response["transaction"].as_str() else {
-        return Err(ClientError::Request(error_message(&response)));
-    };
-    session.transaction.state = State::Open(ServerTransaction {
-        token: token.to_owned(),
-        ..ServerTransaction::default()
-    });
-    let pragmas: Vec<&str> = pragmas.values().map(String::as_str).collect();
-    if pragmas.is_empty() {
-        return Ok(());
-    }
-    let outcome = session.send_batch(&StatementBatch {
-        hidden_count: pragmas.len(),
-        ..StatementBatch::new(&pragmas)
-    });
     outcome.map(drop)
 }
 
-/// Runs a statement in the open transaction.
-fn run_in_transaction(
-    session: &mut Session,
-    statement: &str,
-    control: Option<TransactionControl<'_>>,
-) -> Result<(), ClientError> {
-    match session.send_batch(&StatementBatch::new(&[statement])) {
-        Ok(result) => {
-            if let (State::Open(open), None) = (&mut session.transaction.state, result.error) {
-                open.track_savepoints(control);
-            }
-            Ok(())
+/// Commits the open transaction.
+fn commit(session: &mut Session) -> Result<(), ClientError> {
+    let response = match commit_until_outcome_is_known(session) {
+        Ok(response) if response["error"].is_null() => return Ok(()),
+        Ok(response) => response,
+        Err(error) => {
+            // Keep the transaction open, so that nothing reports it as rolled back and a user can repeat the COMMIT. A
+            // script must not continue, because its later statements may depend on the outcome.
+            session.transaction.script_syntax = None;
+            session.is_aborted |= session.source != InputSource::Terminal;
+            session.print_error("The outcome of the transaction is unknown. Enter COMMIT again to find out.")?;
+            return Err(error);
         }
-        // Status 409 means that the transaction has already ended on the server. The response body contains the reason.
-        Err(ClientError::Status { status, body }) if status == StatusCode::CONFLICT => {
-            let response: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-            session.transaction.state = match response["code"] == "transaction_committed" {
-                true => State::None,
-                false => State::Failed,
-            };
-            Err(ClientError::Request(error_message(&response)))
-        }
-        Err(error @ (ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))) => {
-            abort_server_transaction(session);
-            session.print_error("The transaction was rolled back because this statement received no response.")?;
-            Err(error)
-        }
-        Err(error) => Err(error),
+    };
+    session.transaction.has_failed = true;
+    // A deferred foreign key violation leaves the transaction open, but a script cannot repair it.
+    if session.transaction.script_syntax.is_some() && session.transaction.token().is_some() {
+        abort(session, "");
+        session.transaction.state = State::Direct;
     }
+    Err(ClientError::Request(error_message(&response)))
 }
 
-/// Commits the open transaction. COMMIT is idempotent, so it is retried while its outcome is unknown.
-fn commit_server_transaction(session: &mut Session) -> Result<(), ClientError> {
+/// Sends COMMIT and returns the response. COMMIT is idempotent, so it is retried while its outcome is unknown.
+fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Value, ClientError> {
     let mut attempts = 1;
     loop {
-        let request = OutgoingRequest::post("db/transaction/commit", None).in_transaction(session.transaction.token());
-        let response = session.client.send(&request).and_then(|response| {
-            let status = response.status();
-            match status {
-                StatusCode::OK | StatusCode::CONFLICT => Ok((status, response.json()?)),
-                _ => response.error_for_status()?.json().map(|json| (status, json)),
-            }
-        });
-        let error = match response {
-            Ok((_, json)) if json["error"].is_null() => {
-                session.transaction.state = State::None;
-                return Ok(());
-            }
-            Ok((status, json)) => {
-                if status == StatusCode::CONFLICT {
-                    session.transaction.state = State::None;
-                }
-                let error = ClientError::Request(error_message(&json));
-                if json["code"] != "outcome_unknown" {
-                    return Err(error);
-                }
-                error
-            }
-            Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error),
+        let error = match send_end(session, "COMMIT") {
+            Ok(response) if response["code"] == "outcome_unknown" => ClientError::Request(error_message(&response)),
+            outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized)) => return outcome,
             Err(error) => error,
         };
         if attempts == COMMIT_ATTEMPTS_MAX {
-            return Err(ClientError::Request(format!(
-                "{error}; the outcome of the transaction is unknown; enter COMMIT again to retry"
-            )));
+            return Err(error);
         }
         attempts += 1;
         session.client.sleep(COMMIT_RETRY_DELAY)?;
@@ -454,35 +461,74 @@ fn commit_server_transaction(session: &mut Session) -> Result<(), ClientError> {
 
 /// Rolls back the open transaction. Fails if the server reports that the transaction has already committed, which can
 /// happen after the user interrupted a COMMIT.
-fn rollback_server_transaction(session: &mut Session) -> Result<(), ClientError> {
-    let request = OutgoingRequest::post("db/transaction/rollback", None).in_transaction(session.transaction.token());
-    let response = session.client.send(&request);
-    session.transaction.state = State::None;
-    let response = response?;
-    match response.status() {
-        StatusCode::CONFLICT => Err(ClientError::Request(error_message(&response.json()?))),
-        _ => response.error_for_status().map(drop),
+fn roll_back(session: &mut Session) -> Result<(), ClientError> {
+    let response = send_end(session, "ROLLBACK");
+    session.transaction.headers = session.transaction.autocommit_headers.clone();
+    match response? {
+        response if response["error"].is_null() => Ok(()),
+        response => Err(ClientError::Request(error_message(&response))),
     }
 }
 
-/// Rolls back the server's transaction and enters the failed state, which rejects further statements until the user
-/// enters COMMIT, ROLLBACK or BEGIN.
-fn abort_server_transaction(session: &mut Session) {
-    let request = OutgoingRequest::post("db/transaction/rollback", None)
-        .with_timeout(RequestTimeout::Short)
-        .in_transaction(session.transaction.token());
-    // Ignore a failure of this request. An abandoned transaction has no effect, and the server eventually rolls it
-    // back.
-    let _ = session.client.send(&request);
-    session.transaction.state = State::Failed;
+/// Sends COMMIT or ROLLBACK, and returns the response. While the outcome is unknown, the transaction stays open in the
+/// shell, so that the statement can be repeated.
+fn send_end(session: &mut Session, statement: &str) -> Result<serde_json::Value, ClientError> {
+    let client = std::rc::Rc::clone(&session.client);
+    // Every user who can begin a transaction is authorized to use `/db/query`.
+    let request = OutgoingRequest::post("db/query", Upload::sql(statement.to_owned()));
+    let response = client.send(&request.in_session(&session.transaction.headers))?;
+    let headers = response.session_headers();
+    let json = match response.status() {
+        StatusCode::CONFLICT => response.json()?,
+        _ => response.error_for_status()?.json()?,
+    };
+    if let Some(headers) = headers.filter(|_| json["code"] != "outcome_unknown") {
+        session.transaction.update(headers);
+    }
+    session.schema.invalidate();
+    Ok(json)
+}
+
+/// Rolls back the server's transaction, if there is one, and enters the failed state. Returns whether the server
+/// confirmed the rollback. A transaction that is merely abandoned has no effect either, and eventually times out.
+fn abort(session: &mut Session, error: &str) -> bool {
+    let transaction = &mut session.transaction;
+    let is_confirmed = transaction.token().is_none_or(|token| {
+        let request = OutgoingRequest::post("db/transaction/rollback", None).with_timeout(RequestTimeout::Short);
+        let response = session.client.send(&request.in_transaction(Some(token)));
+        let json = response.and_then(|response| response.error_for_status()?.json());
+        json.is_ok_and(|json| json["error"].is_null())
+    });
+    transaction.headers = transaction.autocommit_headers.clone();
+    transaction.state = State::Failed(error.to_owned());
+    transaction.has_failed = true;
+    is_confirmed
+}
+
+/// If a script's transaction is in progress, fails it with `error`, so that it cannot commit.
+pub fn fail_script_transaction(session: &mut Session, error: &str) {
+    let transaction = &session.transaction;
+    if transaction.script_syntax.is_some() && !matches!(transaction.state, State::Failed(_)) {
+        abort(session, error);
+    }
 }
 
 /// Rolls back the server's transaction, if any, when the session ends.
 pub fn rollback_on_exit(session: &mut Session) {
-    if session.transaction.token().is_some() {
-        abort_server_transaction(session);
+    if session.transaction.token().is_some() && abort(session, "the shell exited") {
         // Ignore a failure to print, because the terminal may already be closed.
         let _ = session.print_error("The open transaction was rolled back.");
+    }
+}
+
+/// If a script's transaction has not ended at the end of the input, rolls it back and reports an error.
+pub fn discard_unfinished_transaction(session: &mut Session) {
+    fail_script_transaction(session, "the input ended before COMMIT");
+    if session.transaction.script_syntax.take().is_some()
+        && let State::Failed(error) = std::mem::take(&mut session.transaction.state)
+    {
+        session.transaction.has_failed = true;
+        session.report_error(&ClientError::Usage(format!("{error}; the transaction was rolled back")));
     }
 }
 
@@ -493,186 +539,48 @@ fn error_message(response: &serde_json::Value) -> String {
         .to_owned()
 }
 
-impl ServerTransaction {
-    /// Returns the index of the innermost savepoint called `name`.
-    fn savepoint_index(&self, name: &str) -> Option<usize> {
-        self.savepoints
-            .iter()
-            .rposition(|savepoint| savepoint.eq_ignore_ascii_case(name))
-    }
-
-    /// Updates the savepoint stack after a successful statement.
-    fn track_savepoints(&mut self, control: Option<TransactionControl<'_>>) {
-        match control {
-            Some(TransactionControl::Savepoint(name)) => self.savepoints.push(name.to_owned()),
-            Some(TransactionControl::Release(name)) => self
-                .savepoints
-                .truncate(self.savepoint_index(name).unwrap_or(usize::MAX)),
-            Some(TransactionControl::RollbackTo(name)) => {
-                let kept = self.savepoint_index(name).map_or(usize::MAX, |index| index + 1);
-                self.savepoints.truncate(kept);
-            }
-            _ => {}
+/// Begins the buffered transaction on the server, and runs its statements followed by `statement`.
+fn continue_interactively(
+    session: &mut Session,
+    open: &BufferedTransaction,
+    statement: &str,
+) -> Result<(), ClientError> {
+    let end_location = session.location.clone();
+    let mut outcome = begin(session, &open.begin);
+    for (text, location) in open.statements.iter().zip(&open.locations) {
+        if outcome.is_err() || session.transaction.token().is_none() {
+            break;
         }
+        session.location.clone_from(location);
+        outcome = run_in_transaction(session, &StatementBatch::new(&[text]));
     }
-}
-
-/// If a script's transaction is still being buffered at the end of the input, discards the transaction and reports an
-/// error.
-pub fn discard_unfinished_transaction(session: &mut Session) {
-    let is_buffering = matches!(session.transaction.state, State::Buffering(_));
-    if is_buffering && let State::Buffering(open) = std::mem::take(&mut session.transaction.state) {
-        session.transaction.has_failed = true;
-        session.report_error(&ClientError::Usage(match open.error {
-            Some(error) => format!("the transaction was not run: {error}"),
-            None => "the input ended before COMMIT; the transaction was not run".to_owned(),
-        }));
+    match outcome {
+        Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
+        Err(error) => script::report_statement_error(session, &error),
+        Ok(()) => {}
     }
-}
-
-/// Returns whether `statements` can be sent unchanged in one request. This is the case if they leave no transaction
-/// open, and use no savepoints, special transaction modes or PostgreSQL syntax. The server accepts a BEGIN and its
-/// COMMIT in the same request.
-fn can_send_in_one_request(statements: &[&str]) -> bool {
-    let mut is_open = false;
-    for statement in statements {
-        match syntax::parse_transaction_control(statement) {
-            Some(TransactionControl::Begin) if !matches!(syntax::transaction_mode(statement), "deferred" | "write") => {
-                return false;
-            }
-            Some(_) if syntax::uses_postgres_only_syntax(statement) => return false,
-            Some(TransactionControl::Begin) => is_open = true,
-            Some(TransactionControl::Commit | TransactionControl::Rollback) => is_open = false,
-            Some(_) => return false,
-            None => {}
-        }
-    }
-    !is_open
-}
-
-/// Sends `statements`, which were split from `text`, as one request without buffering them.
-fn run_immediately(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), ClientError> {
-    if statements.is_empty() && session.source != InputSource::LineMode {
-        return Ok(());
-    }
-    let is_transaction = statements
-        .iter()
-        .any(|statement| syntax::parse_transaction_control(statement).is_some());
-    // The server applies a PRAGMA to only one request, so resend the script's earlier PRAGMAs with each write. For
-    // example, without the earlier `PRAGMA foreign_keys=OFF`, a DROP TABLE would cascade to child rows.
-    let is_script = session.source == InputSource::Script || session.location.is_some();
-    let needs_pragmas = is_script && statements.iter().any(|statement| syntax::depends_on_pragmas(statement));
-    let pragmas: Vec<String> = match is_transaction || needs_pragmas {
-        true => session.transaction.pragmas.values().cloned().collect(),
-        false => Vec::new(),
-    };
-    // Record new PRAGMAs only after `pragmas` has been copied above, because a PRAGMA in `statements` must not affect
-    // the statements that precede it.
-    for statement in statements {
-        session.transaction.record_pragma(statement);
-    }
-    // If the input is piped to `rqlite` (line mode), send the whole line as one string, as rqlite's shell does. The
-    // line then produces one result.
-    let line = [text];
-    let entered: &[&str] = if session.source == InputSource::LineMode && !is_transaction {
-        &line
-    } else {
-        statements
-    };
-    let texts: Vec<&str> = pragmas
-        .iter()
-        .map(String::as_str)
-        .chain(entered.iter().copied())
-        .collect();
-    let outcome = session.send_batch(&StatementBatch {
-        hidden_count: pragmas.len(),
-        ..StatementBatch::new(&texts)
-    });
-    let has_failed = !matches!(&outcome, Ok(result) if result.error.is_none());
-    session.transaction.has_failed |= is_transaction && has_failed;
-    if outcome?.is_rolled_back {
-        session.print_error("Nothing was changed, because statements that are sent together are atomic.")?;
-    }
-    Ok(())
-}
-
-/// Runs or buffers one statement of a script. `has_semicolons` is true if the text that contained the statement ended
-/// with a semicolon.
-fn run_script_statement(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<(), ClientError> {
-    let control = syntax::parse_transaction_control(statement);
-    match std::mem::take(&mut session.transaction.state) {
-        State::None => match control {
-            Some(TransactionControl::Begin | TransactionControl::InvalidBegin | TransactionControl::Savepoint(_)) => {
-                let mut open = BufferedTransaction {
-                    started_by_savepoint: matches!(control, Some(TransactionControl::Savepoint(_))),
-                    is_read_only: control == Some(TransactionControl::Begin)
-                        && syntax::transaction_mode(statement) == "read",
-                    uses_semicolons: has_semicolons,
-                    ..BufferedTransaction::default()
-                };
-                let outcome = match control {
-                    Some(TransactionControl::Begin) => Ok(()),
-                    _ => open.add_statement(statement, control),
-                };
-                session.transaction.state = State::Buffering(open);
-                outcome
-            }
-            _ => run_immediately(session, statement, &[statement]),
-        },
-        state @ (State::Open(_) | State::Failed) => {
-            session.transaction.state = state;
-            run_typed_statement(session, statement)
-        }
-        State::Buffering(open) if open.is_committed_by(control) => commit_buffered_transaction(session, &open),
-        State::Buffering(open) if control == Some(TransactionControl::Rollback) => match open.statements.len() {
-            0 => Ok(()),
-            1 => session.print_error("ROLLBACK: 1 statement was not run."),
-            count => session.print_error(&format!("ROLLBACK: {count} statements were not run.")),
-        },
-        State::Buffering(mut open) => {
-            let outcome = open.add_statement(statement, control);
-            open.locations.resize(open.statements.len(), session.location.clone());
-            session.transaction.state = State::Buffering(open);
-            outcome
-        }
-    }
+    session.location = end_location;
+    run_statement(session, statement)
 }
 
 fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
-    let outcome = send_buffered_transaction(session, open);
-    session.transaction.has_failed |= outcome.is_err();
-    outcome
-}
-
-fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
-    if let Some(error) = &open.error {
-        return Err(ClientError::Usage(format!("the transaction was not run: {error}")));
-    }
     if open.statements.is_empty() {
         return Ok(());
     }
-    let is_large = open.bytes > LOAD_THRESHOLD_BYTES || open.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-    // `/db/load` returns no rows, so it cannot be used for a transaction that contains a query.
-    let is_bulk_load = is_large && !open.statements.iter().any(|statement| syntax::is_read_only(statement));
-    if is_bulk_load
-        || open
-            .statements
-            .iter()
-            .any(|statement| syntax::is_writable_schema_pragma(statement))
-    {
-        return send_buffered_transaction_as_load(session, open);
+    if open.needs_load() {
+        return load_buffered_transaction(session, open);
     }
-    let pragmas: Vec<String> = session.transaction.pragmas.values().cloned().collect();
-    let texts: Vec<&str> = pragmas.iter().chain(&open.statements).map(String::as_str).collect();
+    // The mode is irrelevant for a single request, and SQLite does not know all of Quorlite's modes.
+    let statements = open.statements.iter().map(String::as_str);
+    let texts: Vec<&str> = ["BEGIN"].into_iter().chain(statements).chain(["COMMIT"]).collect();
     let batch = StatementBatch {
-        texts: &texts,
-        hidden_count: pragmas.len(),
-        locations: &open.locations,
+        locations: &[std::slice::from_ref(&session.location), &open.locations].concat(),
         timeout: if open.bytes > NO_TIMEOUT_THRESHOLD_BYTES {
             RequestTimeout::None
         } else {
             RequestTimeout::Default
         },
+        ..StatementBatch::new(&texts)
     };
     let result = session.send_batch(&batch).map_err(|failure| match failure {
         ClientError::Status { status, .. } if status == StatusCode::PAYLOAD_TOO_LARGE => {
@@ -694,12 +602,10 @@ fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     )))
 }
 
-/// Sends a buffered transaction to `/db/load`. Unlike a normal write, a load is not subject to the size limits for one
-/// write, and it can insert into `sqlite_schema`. SQL dumps use such inserts to restore virtual tables.
-fn send_buffered_transaction_as_load(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
-    let pragmas = session.transaction.pragmas.values().map(|pragma| (pragma, &None));
-    let (mut text, mut line) = (String::new(), 1);
-    for (statement, location) in pragmas.chain(open.statements.iter().zip(&open.locations)) {
+/// Sends a buffered transaction to `/db/load`.
+fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    let (mut text, mut line) = ("BEGIN;".to_owned(), 1);
+    for (statement, location) in open.statements.iter().zip(&open.locations) {
         // Pad with newlines so that each statement keeps its line number from the script, because the server's error
         // messages include line numbers.
         let padding = location
@@ -709,7 +615,10 @@ fn send_buffered_transaction_as_load(session: &mut Session, open: &BufferedTrans
         text.extend([&"\n".repeat(padding), statement, "\n;"]);
         line += padding + statement.lines().count();
     }
-    let request = OutgoingRequest::post("db/load", Upload::sql(text)).with_timeout(RequestTimeout::None);
+    text.push_str("COMMIT;");
+    let request = OutgoingRequest::post("db/load", Upload::sql(text))
+        .with_timeout(RequestTimeout::None)
+        .in_session(&session.transaction.headers);
     match transfer::send_load_request(session, &request)? {
         Ok(_) => session.print_error("The dump was loaded."),
         Err(error) => Err(ClientError::Request(format!(

@@ -50,95 +50,23 @@ fn suggests_the_closest_name() {
 }
 
 #[test]
-fn recognizes_transaction_control() {
-    for (statement, expected) in [
-        ("begin", Some(TransactionControl::Begin)),
-        (
-            "-- all or nothing\n/* now */ BEGIN IMMEDIATE TRANSACTION",
-            Some(TransactionControl::Begin),
-        ),
-        ("COMMIT", Some(TransactionControl::Commit)),
-        ("END TRANSACTION", Some(TransactionControl::Commit)),
-        ("ROLLBACK", Some(TransactionControl::Rollback)),
-        ("START TRANSACTION", Some(TransactionControl::Begin)),
-        ("ABORT", Some(TransactionControl::Rollback)),
-        ("BEGIN TRANSACTION move", Some(TransactionControl::Begin)),
-        (
-            "BEGIN ISOLATION LEVEL READ UNCOMMITTED",
-            Some(TransactionControl::Begin),
-        ),
-        ("ROLLBACK TRANSACTION move", Some(TransactionControl::Rollback)),
-        (
-            "ROLLBACK TRANSACTION move TO a",
-            Some(TransactionControl::RollbackTo("a")),
-        ),
-        ("ROLLBACK TO SAVEPOINT a", Some(TransactionControl::RollbackTo("a"))),
-        ("SAVEPOINT \"a\"", Some(TransactionControl::Savepoint("a"))),
-        ("RELEASE a", Some(TransactionControl::Release("a"))),
-        ("CREATE TRIGGER a AFTER DELETE ON t BEGIN DELETE FROM b; END", None),
-        ("INSERT INTO t VALUES('BEGIN')", None),
-        ("", None),
+fn postgresql_transaction_control_is_translated() {
+    for (statement, translated) in [
+        ("START TRANSACTION", "BEGIN"),
+        ("-- now\nBEGIN ISOLATION LEVEL READ UNCOMMITTED", "BEGIN"),
+        ("START TRANSACTION READ ONLY", "BEGIN READONLY"),
+        ("commit work", "COMMIT"),
+        ("ABORT", "ROLLBACK"),
     ] {
-        assert_eq!(parse_transaction_control(statement), expected, "{statement}");
+        assert_eq!(to_sqlite_syntax(statement), translated, "{statement}");
     }
-}
-
-#[test]
-fn recognizes_session_pragmas() {
-    for (statement, expected) in [
-        ("PRAGMA foreign_keys=OFF", Some("foreign_keys")),
-        ("pragma main.Recursive_Triggers (1)", Some("recursive_triggers")),
-        ("PRAGMA foreign_keys", None),
-        ("PRAGMA user_version=7", None),
-        ("SELECT foreign_keys = 1", None),
-    ] {
-        assert_eq!(session_pragma_name(statement).as_deref(), expected, "{statement}");
-    }
-    for value in ["=ON", " = 1", "(true)", "='yes'"] {
-        assert!(
-            pragma_enables_setting(&format!("PRAGMA foreign_keys{value}")),
-            "{value}"
-        );
-    }
-    for value in ["=OFF", " = 0", "(false)", "=no"] {
-        assert!(
-            !pragma_enables_setting(&format!("PRAGMA foreign_keys{value}")),
-            "{value}"
-        );
-    }
-}
-
-#[test]
-fn begin_determines_the_transaction_mode() {
-    for (statement, mode) in [
-        ("BEGIN", "deferred"),
-        ("begin immediate transaction", "write"),
-        ("BEGIN CONCURRENT", "concurrent"),
-        ("BEGIN READONLY", "read"),
-        ("BEGIN ISOLATION LEVEL SERIALIZABLE", "deferred"),
-        ("START TRANSACTION READ ONLY", "read"),
-    ] {
-        assert_eq!(transaction_mode(statement), mode, "{statement}");
-    }
-}
-
-#[test]
-fn a_missing_semicolon_does_not_hide_a_statement() {
     for statement in [
-        "COMMIT\nINSERT INTO t VALUES(2)",
+        "BEGIN IMMEDIATE",
+        "BEGIN INSERT INTO t VALUES(1)",
         "COMMIT AND CHAIN",
-        "ROLLBACK DELETE FROM t",
-        "ROLLBACK TO a DELETE FROM t",
-        "ROLLBACK TRANSACTION VACUUM",
-        "RELEASE",
+        "ROLLBACK TRANSACTION TO a",
+        "SELECT 1",
     ] {
-        assert_eq!(parse_transaction_control(statement), None, "{statement}");
-    }
-    for statement in ["BEGIN INSERT INTO t VALUES(1)", "BEGIN IMEDIATE", "SAVEPOINT a b"] {
-        assert_eq!(
-            parse_transaction_control(statement),
-            Some(TransactionControl::InvalidBegin),
-            "{statement}"
-        );
+        assert_eq!(to_sqlite_syntax(statement), statement);
     }
 }

@@ -82,6 +82,35 @@ fn a_pragma_does_not_affect_earlier_statements_on_its_line() {
 }
 
 #[test]
+fn a_script_runs_in_one_session() {
+    let node = start_node_with_user_table();
+    // As in SQLite, the second PRAGMA has no effect, because it is inside a transaction.
+    let script = ".mode csv\nPRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA foreign_keys=ON;\nDELETE FROM User;\nCOMMIT;\n\
+                  INSERT INTO Post VALUES(7);\nSELECT last_insert_rowid() AS id;\nPRAGMA foreign_keys;\n";
+    let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
+    assert_eq!((code, stderr.as_str()), (0, ""));
+    assert!(stdout.ends_with("id\n2\nforeign_keys\n0\n"), "{stdout}");
+    // The setting also applies to a transaction that is sent as a load.
+    let script = "PRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA writable_schema=ON;\nINSERT INTO Post VALUES(8);\nCOMMIT;\n";
+    assert_eq!(run_script(node.shell_command(&[]), script).0, 0);
+    assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n7\n8\n");
+}
+
+#[test]
+fn a_temp_table_never_vanishes_in_the_middle_of_a_script() {
+    let node = start_node_with_user_table();
+    let rebuild = "CREATE TEMP TABLE copy AS SELECT id FROM User; SELECT 1;\nDELETE FROM User;\n\
+                   INSERT INTO User SELECT id + 1 FROM copy;\n";
+    let (code, _, stderr) = run_script(node.shell_command(&[]), rebuild);
+    assert!(code == 1 && stderr.contains("run BEGIN"), "{stderr}");
+    assert_eq!(query_user_ids(&node), "1 2");
+    let (code, _, stderr) = run_script(node.shell_command(&[]), format!("BEGIN;\n{rebuild}COMMIT;\n"));
+    assert_eq!((code, query_user_ids(&node).as_str()), (0, "2 3"), "{stderr}");
+    node.execute(rebuild);
+    assert_eq!(query_user_ids(&node), "3 4");
+}
+
+#[test]
 fn an_error_in_a_loaded_dump_reports_the_line_of_the_script() {
     let node = Node::start();
     let script = "PRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA writable_schema=ON;\n\nCREATE TABLE t(\na);\nDROP TABLE missing;\nCOMMIT;\n";
@@ -142,6 +171,19 @@ fn continue_on_error_runs_the_rest_and_still_exits_with_1() {
 }
 
 #[test]
+fn release_ends_a_failed_transaction_that_savepoint_began() {
+    let node = start_node_with_user_table();
+    let script = "SAVEPOINT a;\nDELETE FROM missing;\nSAVEPOINT a;\nRELEASE a;\nINSERT INTO User VALUES(3);\nRELEASE a;\n\
+                  INSERT INTO User VALUES(4);\n";
+    let (code, _, stderr) = run_script(node.shell_command(&["--continue-on-error"]), script);
+    assert!(
+        code == 1 && stderr.contains("stdin:6: ERR! nothing was committed"),
+        "{stderr}"
+    );
+    assert_eq!(query_user_ids(&node), "1 2 4");
+}
+
+#[test]
 fn a_script_that_ends_early_exits_with_1() {
     let node = start_node_with_user_table();
     assert_eq!(run_script(node.shell_command(&[]), ".exit 1\nDELETE FROM User;\n").0, 1);
@@ -177,7 +219,7 @@ fn script_piped_to_rqlite_stops_after_a_statement_that_the_shell_rejects() {
     for script in [
         "CREATE TABLE copy(\n  id\n);\nDROP TABLE User;\n",
         "DELETE FROM User\n/* only\nthis one */\nWHERE id = 2;\n",
-        "BEGIN\nRELEASE missing\nROLLBACK\nDELETE FROM User\n",
+        "BEGIN\nBEGIN\nROLLBACK\nDELETE FROM User\n",
         &read,
     ] {
         let (code, stdout, _) = run_script(node.rqlite_shell_command(&[]), script);

@@ -434,7 +434,7 @@ fn a_typed_transaction_takes_effect_at_its_commit() {
     terminal.enter_and_wait("BEGIN; DELETE FROM pet WHERE id = 1; COMMIT;", "1 row affected");
     terminal.enter_and_wait("RELEASE c;", "no such savepoint: c");
     // PRAGMAs apply to the transaction, dot commands see its changes, and PostgreSQL syntax is accepted.
-    terminal.enter_and_wait("PRAGMA foreign_keys=ON;", "this shell repeats the PRAGMA");
+    terminal.enter_and_wait("PRAGMA foreign_keys=ON; SELECT 6 * 7;", "42 │");
     terminal.enter_and_wait("START TRANSACTION;", "*>");
     terminal.enter_and_wait("CREATE TABLE visit(pet REFERENCES pet(id));", "affected");
     terminal.enter_and_wait(".schema visit", "CREATE TABLE visit(pet REFERENCES pet(id));");

@@ -37,7 +37,11 @@ fn rollback_and_a_missing_commit_change_nothing() {
     let node = start_node_with_accounts();
     let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}ROLLBACK;\n"));
     assert_eq!((code, query_balances(&node).as_str()), (0, "100,0"), "{printed}");
-    assert!(printed.contains("ROLLBACK: 2 statements were not run."), "{printed}");
+    assert!(printed.contains("1 row affected\n1 row affected"), "{printed}");
+    // The statements before a ROLLBACK really run, so a rehearsal reports their errors.
+    let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}{TRANSFER_SQL}ROLLBACK;\n"));
+    assert_eq!((code, query_balances(&node).as_str()), (1, "100,0"), "{printed}");
+    assert!(printed.contains("CHECK constraint failed"), "{printed}");
     for begin in [
         "BEGIN",
         "BEGIN;",
@@ -70,7 +74,7 @@ fn nothing_runs_after_a_mistyped_begin() {
             (1, "100,0"),
             "{begin}: {printed}"
         );
-        assert!(printed.contains("was not run: syntax error"), "{begin}: {printed}");
+        assert!(printed.contains("ERR! syntax error"), "{begin}: {printed}");
     }
 }
 
@@ -146,11 +150,12 @@ fn commit_is_atomic() {
 #[test]
 fn savepoints_roll_back_partially_and_errors_abort() {
     let node = start_node_with_accounts();
-    let script = "BEGIN;\nUPDATE account SET balance = 1;\nSAVEPOINT a;\nUPDATE account SET balance = -1;\n\
+    let script = "BEGIN;\nUPDATE account SET balance = 1;\nSAVEPOINT a;\nUPDATE account SET balance = 2;\n\
                   ROLLBACK TO a;\nRELEASE a;\nCOMMIT;\n";
     let (code, printed) = run_piped_script(&node, script);
     assert_eq!((code, query_balances(&node).as_str()), (0, "1,1"), "{printed}");
-    for mistake in ["BEGIN;", "ROLLBACK TO b;", ".tables", ".read nothing.sql"] {
+    let hidden_error = "SAVEPOINT a;\nINSERT INTO account VALUES(3, -1);\nROLLBACK TO a;";
+    for mistake in ["BEGIN;", "ROLLBACK TO b;", hidden_error, ".tables", ".read nothing.sql"] {
         let (code, printed) = run_piped_script(&node, &format!("BEGIN;\nDELETE FROM account;\n{mistake}\nCOMMIT;\n"));
         assert_eq!(
             (code, query_balances(&node).as_str()),
@@ -158,7 +163,7 @@ fn savepoints_roll_back_partially_and_errors_abort() {
             "{mistake}: {printed}"
         );
         assert!(
-            printed.contains("ERR! the transaction was not run: "),
+            printed.contains("; the transaction was rolled back") || printed.contains("ERR! nothing was committed"),
             "{mistake}: {printed}"
         );
     }
