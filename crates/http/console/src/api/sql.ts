@@ -42,6 +42,10 @@ export interface SqlResponse extends Envelope {
   servedBy: string | null;
   /** The log index of a write. */
   index: number;
+  /** The state to send with the session's next request, if the request belongs to a session. */
+  session?: string | null;
+  /** The token of the session's open transaction. */
+  transaction?: string | null;
   /** The row callback stopped the read early. */
   isTruncated: boolean;
 }
@@ -57,7 +61,8 @@ export async function sendStatements(path: string, statements: Statement[], onRo
   const reader = new ResultReader(onRows);
   const decoder = new TextDecoder();
   const body = response.body?.getReader();
-  const metadata = { servedBy: response.headers.get("x-rqlite-served-by"), index: Number(response.headers.get("x-quorlite-index") ?? 0) };
+  const header = (name: string) => response.headers.get(name);
+  const metadata = { servedBy: header("x-rqlite-served-by"), index: Number(header("x-quorlite-index") ?? 0), session: header("x-quorlite-session"), transaction: header("x-quorlite-transaction") };
   while (body) {
     const { done, value } = await body.read();
     if (done) break;

@@ -4,8 +4,8 @@
 // without a matching COMMIT or ROLLBACK opens an interactive transaction, and later statements run inside it.
 
 import { signal } from "@preact/signals";
-import { sendRequest, fetchJson, readLines, HttpError, NetworkError } from "../api/request";
-import type { Cell } from "../api/rows";
+import { sendRequest, readLines, HttpError, NetworkError } from "../api/request";
+import type { Cell, RowsCallback } from "../api/rows";
 import { type SqlResponse, encodeStatements, type Level, newIdempotencyKey, sendStatements, type Statement } from "../api/sql";
 import { isLeader } from "../cluster/state";
 import { changesSchema, readSchema } from "../data/schema";
@@ -60,11 +60,12 @@ export const transaction = signal<string | null>(null);
  */
 export const FAILED_TRANSACTION = "failed";
 
-const transactionHeaders = (): Record<string, string> => ({ "x-quorlite-transaction": transaction.value ?? "" });
+/** The opaque state of the server's session, which carries out BEGIN, savepoints and PRAGMAs until the transaction ends. */
+let session = "new";
 
 // Roll back when the user leaves the page. The token would be lost, and the open transaction would block other writers.
 addEventListener("pagehide", () => {
-  if (transaction.value) sendRequest("/db/transaction/rollback", { method: "POST", headers: transactionHeaders(), keepalive: true }).catch(() => {});
+  if (transaction.value) sendRequest("/db/transaction/rollback", { method: "POST", headers: { "x-quorlite-transaction": transaction.value }, keepalive: true }).catch(() => {});
   transaction.value = null;
 });
 
@@ -172,65 +173,55 @@ async function writeAll(all: Result[], settings: Settings, key: string, signal: 
   }
 }
 
-const TRANSACTION_MODES: Record<string, string> = { immediate: "write", exclusive: "write", concurrent: "concurrent", readonly: "read" };
 const END_VERBS = ["COMMIT", "END", "ROLLBACK"];
 
 /** Whether the statement ends the transaction; ROLLBACK TO a savepoint does not. */
 const endsTransaction = (part: ParsedStatement): boolean => END_VERBS.includes(part.verb) && !part.words.has("to");
 
-/** Whether these statements leave a transaction open. */
-function leavesTransactionOpen(all: Result[]): boolean {
+/** Whether these statements use savepoints or leave a transaction open, so that they cannot be sent as one request. */
+function needsSession(all: Result[]): boolean {
+  if (all.some((result) => result.part.verb === "SAVEPOINT")) return true;
   const beginIndex = all.findLastIndex((result) => result.part.verb === "BEGIN");
   return beginIndex >= 0 && !all.slice(beginIndex).some((result) => endsTransaction(result.part));
 }
 
-/** Executes BEGIN, COMMIT or ROLLBACK through the transaction API. */
-async function runTransactionControl(part: ParsedStatement, signal?: AbortSignal): Promise<void> {
-  const request = { method: "POST" as const, headers: transactionHeaders(), signal };
-  if (part.verb === "BEGIN") {
-    if (transaction.value && transaction.value !== FAILED_TRANSACTION) throw new Error("cannot start a transaction within a transaction");
-    transaction.value = FAILED_TRANSACTION;
-    const mode = Object.keys(TRANSACTION_MODES).find((word) => part.words.has(word)) ?? "";
-    const body = JSON.stringify({ mode: TRANSACTION_MODES[mode] ?? "deferred" });
-    const begun = await fetchJson<{ transaction?: string; error?: string }>("/db/transaction", { method: "POST", body, signal });
-    if (!begun.transaction) throw new Error(begun.error);
-    transaction.value = begun.transaction;
-    return;
-  }
-  if (!transaction.value) throw new Error(`cannot ${part.verb === "ROLLBACK" ? "rollback" : "commit"} - no transaction is active`);
+/** Runs one statement in the session. */
+async function runInSession(part: ParsedStatement, statement: Statement, query: string, onRows: RowsCallback, signal?: AbortSignal): Promise<SqlResponse> {
+  const begins = !transaction.value ? ["BEGIN", "SAVEPOINT"].includes(part.verb) : transaction.value === FAILED_TRANSACTION && part.verb === "BEGIN";
   if (transaction.value === FAILED_TRANSACTION) {
-    transaction.value = null;
-    if (part.verb === "ROLLBACK") return;
-    throw new Error("could not commit: the transaction has already failed");
+    session = "new";
+    if (!begins && !endsTransaction(part)) throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
+    if (!begins) {
+      transaction.value = null;
+      if (part.verb === "ROLLBACK") return { results: [{}], servedBy: null, index: 0, isTruncated: false };
+      throw new Error("could not commit: the transaction has already failed");
+    }
   }
-  const ended = await fetchJson<{ error?: string }>(`/db/transaction/${part.verb === "ROLLBACK" ? "rollback" : "commit"}`, request);
-  // On an error, the transaction is still open: either a foreign key is violated, or the outcome is unknown and the commit
-  // must be retried.
-  if (ended.error) throw new Error(ended.error);
-  transaction.value = null;
+  const headers: Record<string, string> = { "x-quorlite-session": session };
+  if (begins) transaction.value = FAILED_TRANSACTION;
+  else if (transaction.value) headers["x-quorlite-transaction"] = transaction.value;
+  const response = await sendStatements(`/db/request${query}`, [statement], onRows, { signal, headers });
+  // While the outcome of a COMMIT is unknown, keep the transaction, so that the COMMIT can be repeated.
+  if (response.session && response.code !== "outcome_unknown") {
+    session = response.session;
+    transaction.value = response.transaction ?? (begins ? FAILED_TRANSACTION : null);
+  }
+  return response;
 }
 
-/** Runs statements one at a time in the open transaction, and stops at the first error. */
+/** Runs statements one at a time in the session, and stops at the first error. */
 async function runInTransaction(all: Result[], settings: Settings, signal: AbortSignal): Promise<void> {
+  if (!transaction.value) session = "new";
   for (const [position, result] of all.entries()) {
     const startedAt = performance.now();
     try {
-      if (result.part.verb === "BEGIN" || endsTransaction(result.part)) {
-        await runTransactionControl(result.part, signal);
-        completeResults([result], { results: [{}], servedBy: null, index: 0, isTruncated: false }, startedAt);
-      } else if (transaction.value === FAILED_TRANSACTION) {
-        throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
-      } else {
-        const path = `${transaction.value ? "/db/request" : "/db/execute"}${queryString(settings)}`;
-        const headers = transaction.value ? transactionHeaders() : {};
-        completeResults([result], await sendStatements(path, [result.statement], rowCollector([result], startedAt, false), { signal, headers }), startedAt);
-      }
+      completeResults([result], await runInSession(result.part, result.statement, queryString(settings), rowCollector([result], startedAt, false), signal), startedAt);
     } catch (error) {
       // The node has aborted the transaction, or will abort it because the client disconnected.
       const isAborted = (error instanceof HttpError && error.status === 409) || signal.aborted;
-      // An interrupted COMMIT may have succeeded. Keep the token, so that the COMMIT can be retried.
+      // An interrupted COMMIT or RELEASE may have succeeded. Keep the token, so that the COMMIT can be retried.
       const isEnding = endsTransaction(result.part);
-      if (isAborted && transaction.value && !(isEnding && signal.aborted)) transaction.value = isEnding ? null : FAILED_TRANSACTION;
+      if (isAborted && transaction.value && !((isEnding || result.part.verb === "RELEASE") && signal.aborted)) transaction.value = isEnding ? null : FAILED_TRANSACTION;
       failResults([result], error instanceof HttpError && error.status === 409 ? new Error(JSON.parse(error.message).error) : error, signal);
     }
     if (result.error) return failResults(all.slice(position + 1), new Error("Skipped because an earlier statement failed."), signal);
@@ -240,7 +231,8 @@ async function runInTransaction(all: Result[], settings: Settings, signal: Abort
 /** Handles the Commit and Roll back buttons. */
 export async function endTransaction(verb: "COMMIT" | "ROLLBACK"): Promise<void> {
   try {
-    await runTransactionControl({ verb, words: new Set<string>() } as ParsedStatement);
+    const { error } = await runInSession({ verb, words: new Set<string>() } as ParsedStatement, { sql: verb }, "", () => true);
+    if (error) throw new Error(error);
     message.value = { text: verb === "COMMIT" ? "The transaction was committed." : "The transaction was rolled back." };
   } catch (error) {
     const isAborted = error instanceof HttpError && error.status === 409;
@@ -306,7 +298,7 @@ export function runAll(parts: { part: ParsedStatement; statement: Statement }[],
   latest = all;
   redraw();
   return runCancelable(async (signal) => {
-    if (transaction.value || leavesTransactionOpen(all)) return runInTransaction(all, settings, signal);
+    if (transaction.value || needsSession(all)) return runInTransaction(all, settings, signal);
     if (all.some((result) => !isRead(result.part))) return writeAll(all, settings, newIdempotencyKey(), signal);
     for (const result of all) {
       if (signal.aborted) failResults([result], null, signal);
