@@ -14,6 +14,7 @@ mod cluster;
 mod copied_directories;
 mod corrupt_files;
 mod crashes;
+mod differential;
 mod discovery;
 mod divergence;
 mod docker_entrypoint;

@@ -9,7 +9,7 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 use crate::users::run_subcommand;
 
-type Socket = WebSocketStream<TcpStream>;
+pub type Socket = WebSocketStream<TcpStream>;
 
 async fn connect_websocket(server: &TestServer) -> Option<Socket> {
     let socket = TcpStream::connect(&server.http).await.unwrap();
@@ -18,14 +18,14 @@ async fn connect_websocket(server: &TestServer) -> Option<Socket> {
 }
 
 /// Sends a message and returns the response, or `None` if the server closes the socket or does not respond with JSON.
-async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
+pub async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
     socket.send(Message::text(message.to_string())).await.ok()?;
     let response = socket.next().await?.ok()?;
     serde_json::from_str(response.to_text().ok()?).ok()
 }
 
 /// Opens a WebSocket, authenticates with `token`, and opens libSQL stream 1.
-async fn open_authenticated_stream(server: &TestServer, token: Option<&str>) -> Socket {
+pub async fn open_authenticated_stream(server: &TestServer, token: Option<&str>) -> Socket {
     let mut socket = connect_websocket(server).await.unwrap();
     let hello = send_and_receive(&mut socket, &json!({"type": "hello", "jwt": token})).await;
     assert_eq!(hello.unwrap()["type"], "hello_ok");

@@ -1,0 +1,279 @@
+//! Generates the requests of a session from a seed.
+
+use serde_json::{Value, json};
+
+use super::client::FrontEnd;
+
+pub const SCHEMA: &str = "
+    CREATE TABLE parent(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INTEGER NOT NULL DEFAULT 0 CHECK(n >= 0));
+    CREATE TABLE child(
+        id INTEGER PRIMARY KEY,
+        parent REFERENCES parent ON DELETE CASCADE,
+        late REFERENCES parent DEFERRABLE INITIALLY DEFERRED
+    );
+    CREATE TABLE tag(k PRIMARY KEY, v) WITHOUT ROWID;
+    CREATE TABLE log(id INTEGER PRIMARY KEY AUTOINCREMENT, what);
+    CREATE TABLE extra(a, b, c);
+    INSERT INTO parent VALUES(1, 'a', 1), (2, 'B', 2), (3, 'c', 3);
+    PRAGMA user_version = 0;
+    ANALYZE";
+
+/// A comment that can follow the semicolon of a statement.
+pub const TRAILING_COMMENT: &str = " -- done";
+
+// In the templates, `#` is a small number, `^` is a short string, `<…|…>` is one of several alternatives, and a space
+// is any whitespace or comment.
+const QUERIES: &[&str] = &[
+    "SELECT * FROM <parent|child|tag|log|extra|recent|missing> ORDER BY 1, 2",
+    "SELECT count(*), max(n) FROM parent WHERE name LIKE ^",
+    "WITH replace(x) AS (VALUES(#), (#)) SELECT replace(x, 1, 'one') AS r FROM replace",
+    "VALUES(#, ^, NULL)",
+    "SELECT abs(-9223372036854775807 - 1)",
+    "SELECT name FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1",
+    "PRAGMA <table_info(extra)|main.index_list(parent)|user_version|foreign_key_check(child)>",
+];
+const COUNTER_QUERY: &str = "SELECT last_insert_rowid(), changes(), total_changes()";
+const INSERTS: &[&str] = &[
+    "INSERT <|OR IGNORE|OR REPLACE|OR FAIL|OR ABORT|OR ROLLBACK> INTO parent(name, n) VALUES(^, #), (^, <#|#|-1|NULL>)",
+    "<INSERT|REPLACE> INTO parent VALUES(<#|#|#|'x'>, ^, #) <|RETURNING id, n + 1>",
+    "INSERT INTO parent(name) VALUES(^) ON CONFLICT(name) DO <NOTHING|UPDATE SET n = n + 1> <|RETURNING *>",
+    "WITH new(x) AS (SELECT #) <INSERT|REPLACE> INTO parent(id) SELECT x FROM new <|RETURNING id>",
+    "INSERT INTO child(parent, late) VALUES(<#|NULL>, <#|NULL|NULL>)",
+    "REPLACE INTO tag VALUES(#, ^)",
+    "INSERT INTO extra(a) SELECT n FROM parent WHERE id < # ORDER BY id",
+];
+const COUNTER_INSERT: &str = "INSERT INTO log(what) VALUES(<last_insert_rowid()|changes()>)";
+const UPDATES: &[&str] = &[
+    "UPDATE <|OR IGNORE|OR FAIL> parent SET n = n <+|-> # WHERE id <=|!=> # <|RETURNING n>",
+    "UPDATE child SET late = <#|NULL>",
+    "DELETE FROM <parent|child|log> WHERE id = # <|RETURNING id>",
+    "WITH old AS (SELECT # AS k) DELETE FROM tag WHERE k IN old",
+];
+const SCHEMA_CHANGES: &[&str] = &[
+    "CREATE TABLE <|IF NOT EXISTS> extra(a, b, c)",
+    "DROP TABLE <|IF EXISTS> extra",
+    "ALTER TABLE extra <ADD COLUMN d DEFAULT 7|DROP COLUMN b|RENAME COLUMN c TO e>",
+    "CREATE <|UNIQUE> INDEX by_n ON parent(n)",
+    "DROP <INDEX by_n|VIEW recent|TRIGGER audit|TRIGGER guard>",
+    "CREATE VIEW recent AS SELECT id, name FROM parent WHERE id != #",
+    "CREATE TRIGGER audit AFTER INSERT ON parent BEGIN INSERT INTO log(what) VALUES(new.id); SELECT ';'; END",
+    "CREATE TRIGGER guard BEFORE INSERT ON tag WHEN new.k = # BEGIN SELECT RAISE(<ABORT|FAIL|ROLLBACK>, 'no'); END",
+    "ANALYZE <|parent|main>",
+    "PRAGMA user_version = #",
+];
+const SETTINGS: &[&str] = &[
+    "PRAGMA <|main.>foreign_keys <= ON|= off|(1)|= 'no'|>",
+    "PRAGMA <case_sensitive_like|ignore_check_constraints|recursive_triggers> <= true|= 0|>",
+];
+const SYNTAX_ERRORS: &[&str] = &[
+    "<COMMIT|END|ROLLBACK|BEGIN> these words",
+    "<SAVEPOINT|RELEASE|ROLLBACK TO> <#|SELECT>",
+    "SELEC #",
+    "SELECT * FROM WHERE",
+    "PRAGMA user_version = = 1",
+    "WITH x AS (SELECT 1) COMMIT",
+];
+const SAVEPOINTS: &str = "<SAVEPOINT|SAVEPOINT|RELEASE|RELEASE SAVEPOINT|ROLLBACK TO|ROLLBACK TRANSACTION TO SAVEPOINT> \
+                          <a|A|\"a\"|[b]|'B'>";
+const ENDS: &str = "<COMMIT|COMMIT|END TRANSACTION|ROLLBACK>";
+
+/// What a statement can do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    None,
+    Insert,
+    UpdateOrDelete,
+    /// Takes the write lock, but does not report counters.
+    Write,
+}
+
+#[derive(Clone, Debug)]
+pub struct Statement {
+    pub sql: String,
+    /// The values in the order of their parameter numbers, each with its name if it is sent by name.
+    pub arguments: Vec<(Option<&'static str>, Value)>,
+    pub effect: Effect,
+}
+
+impl Statement {
+    pub fn plain(sql: &str) -> Self {
+        Self {
+            sql: sql.to_owned(),
+            arguments: Vec::new(),
+            effect: Effect::None,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum Action {
+    Execute(Statement),
+    /// Begins a transaction in this mode, e.g. `IMMEDIATE`.
+    Begin(&'static str),
+    /// Runs BEGIN in this mode, the statements and COMMIT as one request, and rolls back at the first error.
+    Batch(&'static str, Vec<Statement>),
+    Describe(String),
+}
+
+/// What the next action of a client must respect.
+pub struct Constraints {
+    pub front_end: FrontEnd,
+    pub is_autocommit: bool,
+    pub may_write: bool,
+}
+
+/// A SplitMix64 random number generator.
+pub struct Generator(u64);
+
+impl Generator {
+    pub fn new(seed: u64) -> Self {
+        Self(seed)
+    }
+
+    pub fn below(&mut self, limit: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((mixed ^ (mixed >> 31)) % limit as u64).unwrap()
+    }
+
+    pub fn pick<'i, T>(&mut self, items: &'i [T]) -> &'i T {
+        &items[self.below(items.len())]
+    }
+
+    pub fn choose<'t>(&mut self, texts: &[&'t str]) -> &'t str {
+        texts[self.below(texts.len())]
+    }
+
+    pub fn next_action(&mut self, constraints: &Constraints) -> Action {
+        let has_session = constraints.front_end != FrontEnd::Token;
+        let modes: &[&'static str] = match constraints.may_write {
+            true => &["", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY"],
+            false => &["", "CONCURRENT", "READONLY"],
+        };
+        match (self.below(20), constraints.is_autocommit) {
+            (0 | 1, true) => Action::Begin(self.choose(modes)),
+            (0, false) if has_session => Action::Begin(""),
+            (2, true) | (1..=3, false) => Action::Execute(self.expand(&[ENDS], Effect::None)),
+            (3, true) if has_session => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
+            (4..=6, false) => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
+            (4 | 5, true) => self.next_batch(constraints, modes),
+            (7, _) if has_session => Action::Execute(self.expand(SETTINGS, Effect::None)),
+            (8, _) if constraints.front_end.is_libsql() => Action::Describe(self.next_described()),
+            // Outside a transaction, only the writer can tell that a statement is not valid.
+            (9, _) if constraints.may_write => Action::Execute(self.expand(SYNTAX_ERRORS, Effect::None)),
+            _ => Action::Execute(self.next_statement(constraints)),
+        }
+    }
+
+    /// Returns a statement of a shell script. Scripts have no parameters, and fewer errors because they stop at the first.
+    pub fn next_script_statement(&mut self, is_autocommit: bool) -> Statement {
+        match (self.below(16), is_autocommit) {
+            (0..=2, true) => self.expand(&["<BEGIN|BEGIN|BEGIN IMMEDIATE|SAVEPOINT a>"], Effect::None),
+            (0, false) => self.expand(&[ENDS], Effect::None),
+            (1, false) => self.expand(&["SAVEPOINT a", "SAVEPOINT a", "<ROLLBACK TO|RELEASE> a"], Effect::None),
+            (3 | 4, _) => self.expand(SETTINGS, Effect::None),
+            (5 | 6, _) => self.expand(&[COUNTER_QUERY, QUERIES[1], "PRAGMA foreign_keys"], Effect::None),
+            (7, _) => self.expand(SCHEMA_CHANGES, Effect::Write),
+            (8, _) => self.expand(INSERTS, Effect::Insert),
+            (9..=11, _) => self.expand(UPDATES, Effect::UpdateOrDelete),
+            _ => self.expand(&[COUNTER_INSERT, INSERTS[2], INSERTS[4], INSERTS[5]], Effect::Insert),
+        }
+    }
+
+    fn next_batch(&mut self, constraints: &Constraints, modes: &[&'static str]) -> Action {
+        let count = 1 + self.below(3);
+        let mut statements: Vec<_> = (0..count).map(|_| self.next_statement(constraints)).collect();
+        if constraints.may_write && self.below(4) == 0 {
+            statements.extend([
+                self.expand(&["CREATE TEMP TABLE copy AS SELECT * FROM tag"], Effect::Write),
+                self.expand(&["REPLACE INTO tag SELECT k + 1, v FROM copy"], Effect::Insert),
+                self.expand(&["DROP TABLE copy"], Effect::Write),
+            ]);
+        }
+        match constraints.front_end.is_libsql() {
+            true => Action::Batch(self.choose(modes), statements),
+            // A batch on `/db/request` goes through the log, so it needs the write lock even if it only reads.
+            false if constraints.may_write => Action::Batch("", statements),
+            false => Action::Execute(statements.remove(0)),
+        }
+    }
+
+    fn next_described(&mut self) -> String {
+        let templates = [
+            "SELECT *, ?, :a, ?5, @b, :a FROM <extra|recent|parent>",
+            "INSERT INTO extra(a) VALUES($1) RETURNING *",
+            "UPDATE parent SET n = :_id",
+        ];
+        self.expand(&templates, Effect::None).sql
+    }
+
+    fn next_statement(&mut self, constraints: &Constraints) -> Statement {
+        let has_session = constraints.front_end != FrontEnd::Token;
+        match self.below(if constraints.may_write { 16 } else { 5 }) {
+            0 | 1 if has_session => self.expand(&[COUNTER_QUERY], Effect::None),
+            2 => self.with_parameters("SELECT {} AS x, {} AS y", Effect::None, constraints),
+            0..=4 => self.expand(QUERIES, Effect::None),
+            5 => self.with_parameters(
+                "INSERT INTO parent(n, name) VALUES({}, {})",
+                Effect::Insert,
+                constraints,
+            ),
+            6 if has_session => self.expand(&[COUNTER_INSERT], Effect::Insert),
+            6..=10 => self.expand(INSERTS, Effect::Insert),
+            11 | 12 => self.expand(UPDATES, Effect::UpdateOrDelete),
+            _ => self.expand(SCHEMA_CHANGES, Effect::Write),
+        }
+    }
+
+    /// Replaces each `{}` in `template` with a parameter, in a random style.
+    fn with_parameters(&mut self, template: &str, effect: Effect, constraints: &Constraints) -> Statement {
+        let styles = [
+            (["?", "?"], [None, None]),
+            (["?1", "?2"], [None, None]),
+            ([":a", "@b"], [None, None]),
+            ([":a", "$b"], [Some("a"), Some("b")]),
+            (["$1", "$2"], [Some("$1"), Some("2")]),
+            ([":_id", "@_id"], [Some(":_id"), Some("@_id")]),
+        ];
+        let count = if constraints.front_end.is_libsql() { 6 } else { 4 };
+        let (parameters, names) = *self.pick(&styles[..count]);
+        let text = template
+            .replacen("{}", parameters[0], 1)
+            .replacen("{}", parameters[1], 1);
+        let values = [json!(self.below(9)), json!(format!("it's {};", self.below(9)))];
+        Statement {
+            arguments: names.into_iter().zip(values).collect(),
+            ..self.expand(&[&text], effect)
+        }
+    }
+
+    /// Instantiates one of `templates`.
+    fn expand(&mut self, templates: &[&str], effect: Effect) -> Statement {
+        let (mut rest, mut chosen) = (*self.pick(templates), String::new());
+        // An angle bracket that is followed by a space is SQL's less-than operator.
+        let is_choice = |rest: &str, at: usize| !rest[at..].starts_with("< ");
+        while let Some((start, _)) = rest.match_indices('<').find(|(at, _)| is_choice(rest, *at)) {
+            let (choices, tail) = rest[start + 1..].split_once('>').unwrap();
+            chosen.extend([&rest[..start], *self.pick(&choices.split('|').collect::<Vec<_>>())]);
+            rest = tail;
+        }
+        let mut sql = self.choose(&["", "", "\n ", "/* COMMIT; */", "-- SELECT\n"]).to_owned();
+        for character in chosen.chars().chain(rest.chars()) {
+            match character {
+                '#' => sql.push_str(&(1 + self.below(6)).to_string()),
+                '^' => sql.push_str(self.choose(&["'a'", "'A'", "'b'", "'c'", "'d'", "'e;'", "'f--'", "'g'"])),
+                ' ' if self.below(8) == 0 => sql.push_str(self.choose(&["\n", "\t ", "/**/", " -- ;\n"])),
+                _ => sql.push(character),
+            }
+        }
+        if self.below(4) == 0 {
+            sql = sql.to_ascii_lowercase();
+        }
+        sql.push_str(self.choose(&["", "", ";", ";\n", &format!(";{TRAILING_COMMENT}")]));
+        Statement {
+            effect,
+            ..Statement::plain(&sql)
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Runs sessions on plain SQLite connections that share one database file.
+
+use rusqlite::types::{Value as SqliteValue, ValueRef};
+use rusqlite::{Connection, ffi};
+use serde_json::{Value, json};
+
+use super::generate::{Action, Effect, Statement};
+use super::{Observed, Response};
+
+/// Makes a connection read the current schema and statistics, and takes the snapshot of an open transaction.
+const REFRESH: &str = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0; PRAGMA user_version";
+
+pub struct Oracle {
+    clients: Vec<OracleClient>,
+    /// A connection that is never in a transaction.
+    observer: Connection,
+    /// The client whose transaction may hold the write lock.
+    writer: Option<usize>,
+    /// The number of requests so far that may have committed a write.
+    version: u64,
+    dir: tempfile::TempDir,
+}
+
+struct OracleClient {
+    connection: Connection,
+    /// The value of [`Oracle::version`] when the open transaction took its snapshot.
+    snapshot: Option<u64>,
+}
+
+impl Oracle {
+    pub fn new(schema: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let observer = Connection::open(dir.path().join("db")).unwrap();
+        observer
+            .execute_batch("PRAGMA synchronous=OFF; PRAGMA journal_mode=WAL")
+            .unwrap();
+        observer.execute_batch(schema).unwrap();
+        Self {
+            clients: Vec::new(),
+            observer,
+            writer: None,
+            version: 0,
+            dir,
+        }
+    }
+
+    /// Opens a connection, and returns its ID.
+    pub fn connect(&mut self, enforces_foreign_keys: bool) -> usize {
+        let connection = Connection::open(self.dir.path().join("db")).unwrap();
+        let setup = format!("PRAGMA synchronous=OFF; PRAGMA foreign_keys={enforces_foreign_keys}");
+        connection.execute_batch(&setup).unwrap();
+        self.clients.push(OracleClient {
+            connection,
+            snapshot: None,
+        });
+        self.clients.len() - 1
+    }
+
+    pub fn is_autocommit(&self, id: usize) -> bool {
+        self.clients[id].connection.is_autocommit()
+    }
+
+    /// Returns whether the client can write without `SQLITE_BUSY`.
+    pub fn may_write(&self, id: usize) -> bool {
+        self.writer.is_none_or(|writer| writer == id)
+            && self.clients[id].snapshot.is_none_or(|version| version == self.version)
+    }
+
+    pub fn run(&mut self, id: usize, action: &Action) -> Response {
+        Response::Results(match action {
+            Action::Execute(statement) => vec![self.execute(id, statement)],
+            Action::Begin(mode) => vec![self.begin(id, mode)],
+            Action::Batch(mode, statements) => {
+                let mut results = vec![self.begin(id, mode)];
+                for statement in statements.iter().chain([&Statement::plain("COMMIT")]) {
+                    results.push(self.execute(id, statement));
+                    if results.last().unwrap().error.is_some() {
+                        self.execute(id, &Statement::plain("ROLLBACK"));
+                        break;
+                    }
+                }
+                results
+            }
+            Action::Describe(sql) => return self.describe(id, sql),
+        })
+    }
+
+    fn begin(&mut self, id: usize, mode: &str) -> Observed {
+        let takes_lock = ["IMMEDIATE", "EXCLUSIVE"].contains(&mode);
+        let connection = &self.clients[id].connection;
+        let begun = connection.execute_batch(&format!("BEGIN {}", if takes_lock { mode } else { "" }));
+        if mode == "READONLY" {
+            connection.execute_batch("PRAGMA query_only=ON").unwrap();
+        }
+        if takes_lock {
+            self.writer = Some(id);
+        }
+        begun.map_or_else(|error| observe_error(&error), |()| Observed::default())
+    }
+
+    pub fn execute(&mut self, id: usize, statement: &Statement) -> Observed {
+        let client = &mut self.clients[id];
+        if client.snapshot.is_none() {
+            client.connection.execute_batch(REFRESH).unwrap();
+        }
+        let observed = run_statement(&client.connection, statement).unwrap_or_else(|error| observe_error(&error));
+        if statement.effect != Effect::None {
+            self.writer = Some(id);
+        }
+        if !client.connection.is_autocommit() {
+            if client.snapshot.is_none() {
+                // The statement may have been a SAVEPOINT that began the transaction.
+                client.connection.execute_batch("PRAGMA user_version").unwrap();
+                client.snapshot = Some(self.version);
+            }
+        } else {
+            client.snapshot = None;
+            client.connection.execute_batch("PRAGMA query_only=OFF").unwrap();
+            if self.writer.take_if(|writer| *writer == id).is_some() {
+                self.version += 1;
+            }
+        }
+        observed
+    }
+
+    fn describe(&self, id: usize, sql: &str) -> Response {
+        self.observer.execute_batch(REFRESH).unwrap();
+        let client = &self.clients[id];
+        let connection = client.snapshot.map_or(&self.observer, |_| &client.connection);
+        match connection.prepare(sql) {
+            Ok(statement) => {
+                let parameters = (1..=statement.parameter_count()).map(|number| statement.parameter_name(number));
+                Response::Description(
+                    parameters.map(|name| name.map(str::to_owned)).collect(),
+                    statement.column_names().into_iter().map(str::to_owned).collect(),
+                    statement.readonly(),
+                )
+            }
+            Err(error) => Response::Results(vec![observe_error(&error)]),
+        }
+    }
+
+    /// Returns queries that together read the schema and all rows, each with its result.
+    pub fn content(&self) -> Vec<(String, Vec<Vec<Value>>)> {
+        self.observer.execute_batch(REFRESH).unwrap();
+        let read = |sql: String| {
+            let observed = run_statement(&self.observer, &Statement::plain(&sql)).unwrap();
+            (sql, observed.rows)
+        };
+        let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
+        let tables = schema.1.iter().filter(|row| row[1] == "table");
+        let queries = tables.map(|row| format!("SELECT * FROM {} ORDER BY 1, 2", row[0]));
+        let mut content: Vec<_> = queries.chain(["PRAGMA user_version".to_owned()]).map(read).collect();
+        content.insert(0, schema);
+        content
+    }
+}
+
+fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Result<Observed> {
+    let mut prepared = connection.prepare(&statement.sql)?;
+    for (position, (_, value)) in statement.arguments.iter().enumerate() {
+        let text = || SqliteValue::Text(value.as_str().unwrap().to_owned());
+        prepared.raw_bind_parameter(position + 1, value.as_i64().map_or_else(text, SqliteValue::Integer))?;
+    }
+    let columns: Vec<String> = prepared.column_names().into_iter().map(str::to_owned).collect();
+    let to_json = |value: ValueRef<'_>| match value {
+        ValueRef::Null => Value::Null,
+        ValueRef::Integer(integer) => json!(integer),
+        _ => json!(value.as_str().unwrap()),
+    };
+    let rows = prepared
+        .raw_query()
+        .mapped(|row| Ok((0..columns.len()).map(|at| to_json(row.get_ref_unwrap(at))).collect()));
+    let rows = rows.collect::<rusqlite::Result<_>>()?;
+    let reports_changes = matches!(statement.effect, Effect::Insert | Effect::UpdateOrDelete);
+    Ok(Observed {
+        columns,
+        rows,
+        changes: reports_changes.then(|| connection.changes().try_into().unwrap()),
+        rowid: (statement.effect == Effect::Insert).then(|| connection.last_insert_rowid()),
+        error: None,
+    })
+}
+
+fn observe_error(error: &rusqlite::Error) -> Observed {
+    let (code, message) = match error {
+        rusqlite::Error::SqliteFailure(error, Some(message)) => (error.extended_code, message),
+        rusqlite::Error::SqlInputError { error, msg, .. } => (error.extended_code, msg),
+        other => panic!("{other:?}"),
+    };
+    let name = match code {
+        ffi::SQLITE_ERROR => "SQLITE_ERROR",
+        ffi::SQLITE_MISMATCH => "SQLITE_MISMATCH",
+        ffi::SQLITE_READONLY => "SQLITE_READONLY",
+        ffi::SQLITE_CONSTRAINT_CHECK => "SQLITE_CONSTRAINT_CHECK",
+        ffi::SQLITE_CONSTRAINT_FOREIGNKEY => "SQLITE_CONSTRAINT_FOREIGNKEY",
+        ffi::SQLITE_CONSTRAINT_NOTNULL => "SQLITE_CONSTRAINT_NOTNULL",
+        ffi::SQLITE_CONSTRAINT_PRIMARYKEY => "SQLITE_CONSTRAINT_PRIMARYKEY",
+        ffi::SQLITE_CONSTRAINT_TRIGGER => "SQLITE_CONSTRAINT_TRIGGER",
+        ffi::SQLITE_CONSTRAINT_UNIQUE => "SQLITE_CONSTRAINT_UNIQUE",
+        _ => panic!("the generated sessions should not cause {error:?}"),
+    };
+    Observed {
+        error: Some((name.to_owned(), message.clone())),
+        ..Observed::default()
+    }
+}
