@@ -211,18 +211,18 @@ impl PeerServer {
         if let Some(operation) = &forwarded.operation {
             self.client.counters().count_received(operation);
         }
-        if matches!(forwarded.operation, Some(Operation::Execute(_))) {
-            // Handle writes in this task instead of spawning one, so that writes that arrive together are proposed in
-            // one batch. Writes use little CPU here, and a proposal cannot be canceled anyway.
-            let result = self.service.handle_forwarded(forwarded).await;
-            return connection.send_result(id, result).await;
-        }
         let control = connection.register_stream(id);
-        // Use a separate task because the operation may be CPU-intensive. Dropping the `JoinSet` aborts it.
-        let mut task = JoinSet::new();
-        let service = self.service.clone();
-        task.spawn(async move { service.handle_forwarded(forwarded).await });
         let respond = async {
+            if matches!(forwarded.operation, Some(Operation::Execute(_))) {
+                // Handle writes in this task instead of spawning one, so that writes that arrive together are executed
+                // in one batch. Writes use little CPU here.
+                let result = self.service.handle_forwarded(forwarded).await;
+                return connection.send_result(id, result).await;
+            }
+            // Use a separate task because the operation may be CPU-intensive. Dropping the `JoinSet` aborts it.
+            let mut task = JoinSet::new();
+            let service = self.service.clone();
+            task.spawn(async move { service.handle_forwarded(forwarded).await });
             if let Some(Ok(result)) = task.join_next().await {
                 connection.send_result(id, result).await;
             } else {
@@ -230,6 +230,7 @@ impl PeerServer {
                 connection.send(id, PeerResponseKind::Failed(error)).await;
             }
         };
+        // Dropping the operation cancels it.
         tokio::select! {
             () = respond => {}
             () = control.canceled.notified() => {}

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
+use crate::Position;
 use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
 
 /// The command format version that this release writes. A command with a higher version is rejected with an error that
@@ -20,8 +21,12 @@ pub struct Command {
     #[prost(uint32, tag = "1")]
     pub version: u32,
     /// The action to apply. `None` is a no-op entry, which a `strong` read commits to confirm leadership.
-    #[prost(oneof = "CommandAction", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "CommandAction", tags = "2, 4, 5, 6, 7, 8, 9, 10")]
     pub action: Option<CommandAction>,
+    /// The log position for which the leader executed the command before proposing it. At any other position, the
+    /// command would run on a state that it was not tested on, so its entry has no effect. `None` is valid everywhere.
+    #[prost(message, optional, tag = "11")]
+    pub executed_at: Option<Position>,
 }
 
 impl Command {
@@ -30,19 +35,39 @@ impl Command {
         Self {
             version: VERSION,
             action,
+            executed_at: None,
+        }
+    }
+
+    /// Returns whether the command takes effect as the log entry at `position`; see [`Self::executed_at`].
+    pub fn is_valid_at(&self, position: Position) -> bool {
+        self.executed_at.is_none_or(|executed_at| executed_at == position)
+    }
+
+    /// Returns the statements of a write or a transaction. Other commands have none.
+    pub fn statements(&self) -> impl Iterator<Item = &Statement> {
+        let (plain, stamped): (&[Statement], &[TransactionStatement]) = match &self.action {
+            Some(CommandAction::Write(write)) => (&write.statements, &[]),
+            Some(CommandAction::Transaction(transaction)) => (&[], &transaction.statements),
+            _ => (&[], &[]),
+        };
+        plain.iter().chain(stamped.iter().flat_map(|stamped| &stamped.statement))
+    }
+
+    /// Returns the command's idempotency key, if it has one.
+    pub fn key(&self) -> Option<&IdempotencyKey> {
+        match self.action.as_ref()? {
+            CommandAction::Write(write) => write.key.as_ref(),
+            CommandAction::Load(load) => load.key.as_ref(),
+            CommandAction::Transaction(transaction) => transaction.key.as_ref(),
+            CommandAction::Abort(abort) => abort.key.as_ref(),
+            _ => None,
         }
     }
 
     /// Returns the sum of [`Statement::overhead_bytes`] over all statements.
     pub fn overhead_bytes(&self) -> usize {
-        match &self.action {
-            Some(CommandAction::Write(write)) => write.statements.iter().map(Statement::overhead_bytes).sum(),
-            Some(CommandAction::Transaction(transaction)) => {
-                let statements = transaction.statements.iter().flat_map(|stamped| &stamped.statement);
-                statements.map(Statement::overhead_bytes).sum()
-            }
-            _ => 0,
-        }
+        self.statements().map(Statement::overhead_bytes).sum()
     }
 
     /// Returns the time at which the command was proposed, in microseconds since the Unix epoch. Returns `None` for
@@ -53,8 +78,7 @@ impl Command {
             Some(CommandAction::Load(load)) => Some(load.clock_us),
             Some(CommandAction::Transaction(transaction)) => Some(transaction.clock_us),
             Some(
-                CommandAction::Skip(_)
-                | CommandAction::Settings(_)
+                CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
@@ -71,8 +95,7 @@ impl Command {
             Some(CommandAction::Load(load)) => load.clock_us = clock_us,
             Some(CommandAction::Transaction(transaction)) => transaction.clock_us = clock_us,
             Some(
-                CommandAction::Skip(_)
-                | CommandAction::Settings(_)
+                CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
                 | CommandAction::Verify(_)
                 | CommandAction::ChangeSettings(_)
@@ -117,10 +140,6 @@ pub enum CommandAction {
     /// Executes a write request.
     #[prost(message, tag = "2")]
     Write(WriteRequest),
-    /// Skips the entry at the given index instead of applying it. Operators use this action when an entry cannot be
-    /// applied and therefore blocks all later entries.
-    #[prost(message, tag = "3")]
-    Skip(SkipEntry),
     /// Initializes the cluster settings.
     #[prost(message, tag = "4")]
     Settings(ClusterSettings),
@@ -168,9 +187,10 @@ pub struct TransactionCommit {
     /// Whether foreign keys were enforced in the fork.
     #[prost(bool, tag = "4")]
     pub foreign_keys: bool,
-    /// Maximum number of SQLite VM steps for all statements combined; 0 selects the default.
+    /// How long the leader may take to replay the statements, in microseconds: the sum of their timeouts. 0 means no
+    /// limit.
     #[prost(uint64, tag = "5")]
-    pub steps_max: u64,
+    pub timeout_us: u64,
     /// `last_insert_rowid()` of the session at BEGIN.
     #[prost(sint64, tag = "6")]
     pub last_insert_rowid: i64,
@@ -286,14 +306,6 @@ pub enum LoadFormat {
     Restore = 4,
 }
 
-/// The payload of [`CommandAction::Skip`], which skips an entry that cannot be applied.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct SkipEntry {
-    /// Log index of the entry to skip.
-    #[prost(uint64, tag = "1")]
-    pub index: u64,
-}
-
 /// The payload of [`CommandAction::ChangeSettings`]. A field that is `None` leaves its setting unchanged.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct SettingsChange {
@@ -348,7 +360,7 @@ pub struct ClusterSettings {
     #[prost(bool, tag = "5")]
     pub auto_backups_off: bool,
     /// Whether row changes are captured for CDC and the change feed. Capture disables SQLite's truncate optimization,
-    /// so a `DELETE` without `WHERE` deletes row by row and takes more VM steps.
+    /// so a `DELETE` without `WHERE` deletes row by row.
     #[prost(bool, tag = "6")]
     pub captures_changes: bool,
 }

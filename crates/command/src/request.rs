@@ -7,15 +7,7 @@
 //!
 //! Reads also use [`Statement`], but their results are streamed; see [`crate::rows`].
 
-use std::time::Duration;
-
 use bytes::Bytes;
-
-/// SQLite VM steps allowed per microsecond of a write's `db_timeout`.
-///
-/// A write's timeout is converted to a number of steps because every replica must stop the write at the same point. The
-/// value is about the speed of a fast CPU core, so a write is rarely stopped before its timeout has actually elapsed.
-pub const STEPS_PER_US: u64 = 100;
 
 /// A write request, as it is proposed and stored in the log.
 ///
@@ -39,10 +31,6 @@ pub struct WriteRequest {
     /// Seed for `random()` and `randomblob()`.
     #[prost(fixed64, tag = "5")]
     pub seed: u64,
-    /// Maximum number of VM steps, if the client set a timeout (see [`steps_for_timeout`]). 0 selects the default
-    /// budget.
-    #[prost(uint64, tag = "6")]
-    pub steps_max: u64,
     /// Idempotency key, which makes the request safe to retry.
     #[prost(message, optional, tag = "7")]
     pub key: Option<IdempotencyKey>,
@@ -59,12 +47,6 @@ pub enum RequestKind {
     Execute = 0,
     /// `/db/request`: reads return rows and run in the same transaction as the writes.
     Request = 1,
-}
-
-/// Converts a write's `db_timeout` to a VM step budget of at least one step.
-pub fn steps_for_timeout(db_timeout: Duration) -> u64 {
-    let us = u64::try_from(db_timeout.as_micros()).unwrap_or(u64::MAX);
-    us.saturating_mul(STEPS_PER_US).max(1)
 }
 
 /// SQLite's per-connection counters. A client session preserves them from one transaction to the next, as a SQLite

@@ -309,12 +309,6 @@ impl Params {
         self.text("min_index").and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
-    /// Returns the `index` parameter, or `None` if it is absent or not a number. The endpoints that skip or retry a log
-    /// entry use this parameter to identify the entry.
-    pub fn index(&self) -> Option<u64> {
-        self.text("index").and_then(|text| text.parse().ok())
-    }
-
     /// Returns the `atomic` parameter, or `None` if it is absent. `?atomic` without a value means true.
     pub fn atomic(&self) -> Option<bool> {
         self.text("atomic").and_then(|text| parse_bool(&text))

@@ -190,6 +190,9 @@ impl Body for Payload {
 /// have status 200, this error has status 422.
 const KEY_REUSED_CODE: &str = "key_reused";
 
+/// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
+const WRITE_DISCARDED_CODE: &str = "write_discarded";
+
 /// The `Retry-After` value, in seconds, for a failed request that is safe to retry.
 const RETRY_AFTER_S: u32 = 1;
 
@@ -227,6 +230,7 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
+FailureKind::WriteTimeout | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };

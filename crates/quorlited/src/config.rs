@@ -324,6 +324,7 @@ fn build_store_config(
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");
     config.apply_timeout = duration::from_ns(parsed.duration_ns("raft-apply-timeout"));
     config.read_age_max = duration::from_ns(parsed.duration_ns("db-read-age-max"));
+    config.write_timeout = duration::from_ns(parsed.duration_ns("db-write-timeout"));
     config.write_timeout_max = duration::from_ns(parsed.duration_ns("db-write-timeout-max"));
     config.key_age_max = duration::from_ns(parsed.duration_ns("idempotency-age-max"));
     config.key_bytes_max = parsed.uint("idempotency-bytes-max");

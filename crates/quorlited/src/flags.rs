@@ -416,7 +416,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
          0 disables scheduled checks"),
     supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),
-    supported_flag("db-write-timeout-max", Duration, "1m0s", "upper limit for the db_timeout parameter of a write request; larger values are reduced to this limit"),
+    supported_flag("db-write-timeout", Duration, "1m0s", "default limit on the execution time of a write request; does not apply to loads or to a single statement such as CREATE INDEX, ALTER, DROP or VACUUM; 0 means no limit"),
+    supported_flag("db-write-timeout-max", Duration, "0s", "upper limit on the execution time of every write request except VACUUM and loads, regardless of db_timeout; 0 means no limit"),
     supported_flag("idempotency-age-max", Duration, "24h0m0s", "retention period for idempotency keys"),
     supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
          removed first"),

@@ -40,11 +40,10 @@ impl Clock for WallClock {
     }
 }
 
-/// Returns this machine's boot ID and memory limit. The boot ID is empty if it cannot be read.
+/// Returns this machine's boot ID, which is empty if it cannot be read.
 pub fn detect_machine() -> HostMachine {
     HostMachine {
         boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
-        memory_bytes: memory_limit_bytes(),
     }
 }
 

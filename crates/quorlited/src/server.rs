@@ -279,10 +279,15 @@ async fn open_store(
     environment: Environment,
     signals: &mut ShutdownSignals,
 ) -> Result<Node, ServerError> {
-    tokio::select! {
-        opened = Node::open(settings, environment) => opened.map_err(to_open_error),
-        name = signals.next() => Err(ServerError::Interrupted(name)),
+    let dir = settings.dir.clone();
+    let node = tokio::select! {
+        opened = Node::open(settings, environment) => opened.map_err(to_open_error)?,
+        name = signals.next() => return Err(ServerError::Interrupted(name)),
+    };
+    if let Err(error) = CrashGuard::record_fatal_signals(&dir) {
+        warn!(%error, "could not install crash handlers; a write that crashes the process may not be recognized");
     }
+    Ok(node)
 }
 
 /// The reason why the server is stopping.

@@ -49,8 +49,7 @@ pub enum FailureKind {
     DiskFull = 4,
     /// The node is still catching up: it has not yet applied all entries that it knows to be committed.
     NotReady = 5,
-    /// The operation is not possible in the current state, e.g. an attempt to skip a log entry that was already
-    /// applied.
+    /// The operation is not possible in the current state, e.g. a resync on the only voter.
     Conflict = 6,
     /// The request exceeds a size limit.
     TooLarge = 7,
@@ -79,6 +78,11 @@ pub enum FailureKind {
     TransactionAborted = 18,
     /// A statement or ROLLBACK arrived after its transaction had committed.
     TransactionCommitted = 19,
+    /// The write exceeded its execution timeout on the leader, and had no effect.
+    WriteTimeout = 20,
+    /// The leader discarded the write, because it was canceled, ran out of memory or disk space, or crashes the server.
+    /// The write had no effect.
+    WriteDiscarded = 21,
 }
 
 impl Error {
@@ -107,6 +111,8 @@ impl Error {
             FailureKind::Rejected
             | FailureKind::Conflict
             | FailureKind::TooLarge
+| FailureKind::WriteTimeout
+| FailureKind::WriteDiscarded
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
@@ -167,7 +173,8 @@ impl From<store::Error> for Error {
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
-            E::Unskippable { .. } | E::UnsafeSkip { .. } | E::EntryNotBlocked { .. } => FailureKind::Conflict,
+            E::WriteTimeout => FailureKind::WriteTimeout,
+error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }

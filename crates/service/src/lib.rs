@@ -29,6 +29,7 @@ pub mod sql;
 pub mod testing;
 pub mod transfer;
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -77,6 +78,7 @@ pub mod node {
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
     pub use store::node::IndexedContentHash;
     pub use store::node::status::{KnownKeys, NodeStatus};
+    pub use store::node::write_queue::ActiveWrite;
     pub use store::supervisor::{PanicCounts, panic_counts};
 }
 
@@ -210,6 +212,16 @@ impl Service {
         &self.0.reads
     }
 
+    /// Returns the writes that are waiting or executing on this node. Only the leader has any.
+    pub fn active_writes(&self) -> Vec<node::ActiveWrite> {
+        self.backend().map(|backend| backend.node.active_writes()).unwrap_or_default()
+    }
+
+    /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.
+    pub fn cancel_query(&self, id: u64) -> bool {
+        self.reads().queries.cancel(id) || self.backend().is_ok_and(|backend| backend.node.cancel_write(id))
+    }
+
     /// Returns the write queue.
     pub fn queue(&self) -> &WriteQueue {
         &self.0.queue
@@ -318,17 +330,6 @@ impl Service {
             Err(error) => Err(error.into()),
         };
         self.audit(caller, "resync this node", &result);
-        result
-    }
-
-    /// Retries the log entry at `index`, which this node could not apply and which is blocking all later entries.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`FailureKind::Conflict`] if this node is not blocked on that entry.
-    pub fn retry_blocked_entry(&self, caller: &Caller, index: u64) -> Result<(), Error> {
-        let result = self.backend()?.node.retry_blocked_entry(index).map_err(Error::from);
-        self.audit(caller, &format!("retry entry {index}"), &result);
         result
     }
 
@@ -452,7 +453,7 @@ pub struct Caller {
     pub client: Option<SocketAddr>,
     /// When the request arrived.
     pub started_at: Instant,
-    /// Timeout for the operation.
+    /// Timeout for the operation. The time that a write spends executing on the leader does not count.
     pub timeout: Duration,
     /// What to do if the operation needs the leader and this node is not the leader.
     pub non_leader_policy: NonLeaderPolicy,
@@ -470,6 +471,14 @@ pub enum NonLeaderPolicy {
 }
 
 impl Caller {
+    /// Returns a number that identifies the client by its user name and IP address. The leader serves clients
+    /// round-robin.
+    pub(crate) fn client_id(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (self.identity.name(), self.client.map(|client| client.ip())).hash(&mut hasher);
+        hasher.finish()
+    }
+
     /// Creates a caller with all permissions and no client address. Used for operations that the node starts itself,
     /// and as the template for requests forwarded by another node.
     pub fn internal(timeout: Duration) -> Self {

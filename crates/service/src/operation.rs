@@ -15,8 +15,9 @@ use bytes::Bytes;
 use command::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
 use command::request::{IdempotencyKey, ReadLevel, Statement, WriteReply};
 use store::Node;
-use store::member::{NodeId, RemovalPolicy, SkipCheck};
+use store::member::{NodeId, RemovalPolicy};
 use store::node::load::LoadRequest;
+use store::node::transaction::replay_time_max;
 use tracing::info;
 
 use crate::error::{Error, FailureKind};
@@ -31,7 +32,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "Operation",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 20, 30"
     )]
     pub operation: Option<Operation>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -69,9 +70,6 @@ pub enum Operation {
     /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "11")]
     Load(FinishLoadRequest),
-    /// Skips a log entry that cannot be applied and is blocking all later entries.
-    #[prost(message, tag = "12")]
-    Skip(SkipRequest),
     /// Runs a consistency check: every node hashes its database at the same log index.
     #[prost(message, tag = "13")]
     Verify(VerifyRequest),
@@ -94,6 +92,9 @@ pub enum Operation {
     /// Aborts a transaction unless it has already committed, and returns its outcome.
     #[prost(message, tag = "20")]
     Abort(AbortTransaction),
+    /// Returns the stored reply of a write whose outcome is unknown, or makes sure that the write never takes effect.
+    #[prost(message, tag = "30")]
+    Resolve(AbortTransaction),
 }
 
 /// Where an operation can run.
@@ -144,8 +145,8 @@ pub struct SqlRequest {
     /// Consistency requirements for reads.
     #[prost(message, optional, tag = "4")]
     pub read: Option<ReadConsistency>,
-    /// The limit on execution time in SQLite, in microseconds; 0 means no timeout. For a write, it is converted to a
-    /// limit on SQLite virtual machine steps, so that the write has the same result on every node.
+    /// The limit on the execution time of the whole request, in microseconds. 0 means no limit for a read, and the
+    /// server's default for a write.
     #[prost(uint64, tag = "5")]
     pub db_timeout_us: u64,
     /// Whether column names are qualified with their table names.
@@ -157,6 +158,17 @@ pub struct SqlRequest {
     /// Whether the statements may access the tables used by `quorlite run`.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
+    /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
+    #[prost(fixed64, tag = "20")]
+    pub client_id: u64,
+}
+
+impl SqlRequest {
+    /// Returns how long the request may execute as a write on `node`.
+    pub(crate) fn execution_time_max(&self, node: &Node) -> Duration {
+        let requested = (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us));
+        node.execution_time_max(&self.statements, requested)
+    }
 }
 
 /// The consistency requirements of a read.
@@ -266,17 +278,6 @@ pub struct StepDownRequest {
     pub wait: bool,
 }
 
-/// A request to skip a log entry that cannot be applied; see [`Operation::Skip`].
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct SkipRequest {
-    /// The entry's index.
-    #[prost(uint64, tag = "1")]
-    pub index: u64,
-    /// Whether to skip the entry even if another voter may already have applied it.
-    #[prost(bool, tag = "2")]
-    pub force: bool,
-}
-
 /// A request to run a consistency check; see [`Operation::Verify`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct VerifyRequest {}
@@ -329,14 +330,7 @@ impl Operation {
             }
             Self::LoadChunk(chunk) => node.append_chunk(chunk.into(), timeout).await?,
             Self::Load(load) => node.finish_load(load.into(), timeout).await?,
-            Self::Skip(skip) => {
-                let check = if skip.force {
-                    SkipCheck::Force
-                } else {
-                    SkipCheck::CheckVoters
-                };
-                node.skip_entry(skip.index, check, timeout).await?
-            }
+Self::Resolve(abort) => node.resolve_key(abort.key.clone().unwrap_or_default(), timeout).await?,
             Self::Verify(_) => node.verify(timeout).await?,
             Self::ChangeSettings(change) => node.change_settings(change.clone(), timeout).await?,
         };
@@ -346,13 +340,13 @@ impl Operation {
     /// Returns the permission that the caller needs.
     pub(crate) fn required_permission(&self) -> Permission {
         match self {
-            Self::Execute(_) => Permission::Execute,
+            Self::Execute(_) | Self::Resolve(_) => Permission::Execute,
             Self::Query(_) => Permission::Query,
             Self::Request(_) => Permission::Request,
             Self::Remove(_) => Permission::Remove,
             Self::StepDown(_) => Permission::LeaderOps,
             Self::Backup(_) => Permission::Backup,
-            Self::LoadChunk(_) | Self::Load(_) | Self::Skip(_) | Self::ChangeSettings(_) => Permission::Load,
+            Self::LoadChunk(_) | Self::Load(_) | Self::ChangeSettings(_) => Permission::Load,
             Self::Verify(_) => Permission::Snapshot,
             Self::Begin(begin) => begin.required_permission(),
             Self::Transact(statements) => statements.token.required_permission(),
@@ -368,7 +362,6 @@ impl Operation {
             Self::StepDown(request) if request.name.is_empty() => "transfer leadership".to_owned(),
             Self::StepDown(request) => format!("transfer leadership to {}", request.name),
             Self::Load(load) if load.form() != LoadFormat::Cancel => format!("load {} bytes", load.bytes),
-            Self::Skip(skip) => format!("skip entry {}", skip.index),
             Self::Verify(_) => "verify".to_owned(),
             Self::ChangeSettings(change) => format!("change settings: {}", format_settings_change(change)),
             Self::Execute(_)
@@ -381,6 +374,7 @@ impl Operation {
             | Self::Transact(_)
             | Self::End(_)
             | Self::Commit(_)
+| Self::Resolve(_)
             | Self::Abort(_) => {
                 return None;
             }
@@ -390,14 +384,13 @@ impl Operation {
     /// Returns the error for a forwarded request that the leader does not authorize.
     pub(crate) fn unauthorized_error(&self) -> Error {
         let name = match self {
-            Self::Execute(_) => "Execute",
+            Self::Execute(_) | Self::Resolve(_) => "Execute",
             Self::Query(_) => "query",
             Self::Request(_) => "Request",
             Self::Remove(_) => "remove node",
             Self::StepDown(_) => "stepdown",
             Self::Backup(_) => "backup",
             Self::LoadChunk(_) | Self::Load(_) => "load",
-            Self::Skip(_) => "skip",
             Self::Verify(_) => "verify",
             Self::ChangeSettings(_) => "change settings",
             Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => "transaction",
@@ -426,7 +419,7 @@ impl Operation {
             | Self::Backup(_)
             | Self::LoadChunk(_)
             | Self::Load(_)
-            | Self::Skip(_)
+            | Self::Resolve(_)
             | Self::Verify(_)
             | Self::ChangeSettings(_)
             | Self::Commit(_)
@@ -448,6 +441,19 @@ impl Operation {
         matches!(self, Self::Query(_) | Self::Backup(_) | Self::Begin(_))
     }
 
+    /// Returns how long the leader may execute the operation's SQL as a write, which extends the operation's timeout.
+    /// Returns `None` for an operation that runs no such SQL.
+    pub(crate) fn execution_time_max(&self, node: &Node) -> Option<Duration> {
+        match self {
+            Self::Execute(sql) | Self::Request(sql) => Some(sql.execution_time_max(node)),
+            Self::Commit(entry) => Some(replay_time_max(entry)),
+            Self::Transact(request) => Some(node.execution_time_max(&request.statements, request.execution_timeout())),
+            Self::End(EndTransaction { is_commit: true, .. }) => Some(Duration::MAX),
+            Self::Load(load) if load.form() == LoadFormat::Sql => Some(Duration::MAX),
+            _ => None,
+        }
+    }
+
     /// Returns whether the client requested execution times.
     pub(crate) fn wants_timings(&self) -> bool {
         match self {
@@ -467,7 +473,7 @@ impl Operation {
             | Self::StepDown(_)
             | Self::Backup(_)
             | Self::LoadChunk(_)
-            | Self::Skip(_)
+            | Self::Resolve(_)
             | Self::Verify(_)
             | Self::ChangeSettings(_)
             | Self::Begin(_)
@@ -479,7 +485,7 @@ impl Operation {
     }
 
     /// Returns whether the operation is safe to retry. Writes and loads are safe to retry only if they have an
-    /// idempotency key. Repeating a node removal or the skipping of a log entry has no further effect, and a
+    /// idempotency key. Repeating a node removal has no further effect, and a
     /// consistency check does not change the database. Repeating a leadership transfer, however, would make the new
     /// leader step down.
     pub(crate) fn retryability(&self) -> Retryability {
@@ -495,7 +501,7 @@ impl Operation {
             | Self::Remove(_)
             | Self::Backup(_)
             | Self::LoadChunk(_)
-            | Self::Skip(_)
+            | Self::Resolve(_)
             | Self::Verify(_)
             | Self::ChangeSettings(_) => true,
         };

@@ -50,8 +50,8 @@ pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// batch is in flight.
 const BATCH_BYTES_MAX: usize = QUEUE_BYTES_MAX / 4;
 
-/// A request larger than this many bytes is not batched with other requests. A log entry that contains a large value is
-/// allowed far fewer SQLite virtual machine steps, which could make unrelated requests in the same batch fail.
+/// A request larger than this many bytes is not batched with other requests. It gains nothing from batching, and
+/// would delay the other requests.
 const BATCHABLE_REQUEST_BYTES_MAX: usize = 1 << 20;
 
 /// Timeout for one attempt to send a batch.
@@ -150,7 +150,7 @@ impl WriteQueue {
                 sequence: *sequence,
                 queued_at,
                 bytes,
-                done: Some(done_tx),
+                done: done_tx,
                 permit,
             });
             *sequence
@@ -238,7 +238,7 @@ pub(crate) struct QueuedRequest {
     sequence: u64,
     queued_at: Instant,
     bytes: usize,
-    done: Option<oneshot::Sender<QueueResult>>,
+    done: oneshot::Sender<QueueResult>,
     permit: QueueMemoryPermit,
 }
 
@@ -260,7 +260,8 @@ impl QueuedRequest {
 ///  next batch ─► attempt ─┬─ applied ──────────────────────────────────► notify waiters
 ///                   ▲     ├─ not appended: wait, use a new key ──┐
 ///                   └─────┼─ unknown: wait, keep the same key ───┘
-///                         └─ rejected: give up ────────────────────────► notify waiters
+///                         ├─ rejected: give up ────────────────────────► notify waiters
+///                         └─ timeout, out of resources or crash ───────► send each request separately
 /// ```
 ///
 /// Invariants:
@@ -317,7 +318,7 @@ impl QueueFlusher {
     fn next_batch(&mut self, queue: &WriteQueue, first: QueuedRequest) -> Batch {
         let mut batch = Batch::default();
         batch.add(first);
-        while batch.count < queue.batch_size() {
+        while batch.requests.len() < queue.batch_size() {
             let Ok(item) = self.rx.try_recv() else { break };
             if !batch.can_add(&item) {
                 self.leftover = Some(item);
@@ -343,39 +344,78 @@ async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
 }
 
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
-async fn flush_batch(service: &Service, mut batch: Batch) {
+async fn flush_batch(service: &Service, batch: Batch) {
     let counters = service.counters();
     increment(&counters.queue.num_flush);
-    let statements = batch.sql.statements.len();
-    let result = if statements == 0 {
-        QueueResult::Applied(0)
-    } else {
-        propose_batch(service, mem::take(&mut batch.sql), &batch.identity).await
-    };
-    match &result {
+    let count = batch.requests.len();
+    let mut finished = Vec::with_capacity(count);
+    match propose_batch(service, batch.statements, &batch.identity).await {
+        // The leader has discarded the whole batch because of one request. Drop only that request.
+        Err((_, statements)) if count > 1 => {
+            let mut statements = statements.into_iter();
+            for request in batch.requests {
+                let own = statements.by_ref().take(request.statement_count).collect();
+                let result = propose_batch(service, own, &batch.identity).await;
+                let result = result.unwrap_or_else(|(failure, _)| failure);
+                count_result(counters, &result, std::slice::from_ref(&request));
+                finished.push((request, result));
+            }
+        }
+        Ok(result) | Err((result, _)) => {
+            count_result(counters, &result, &batch.requests);
+            finished.extend(batch.requests.into_iter().map(|request| (request, result.clone())));
+        }
+    }
+    add(&counters.queue.objects_tx, count);
+    service
+        .queue()
+        .flushed_sequence
+        .store(batch.sequence, Ordering::Release);
+    for (request, result) in finished {
+        // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
+        request.done.send(result).ok();
+    }
+}
+
+/// Counts the result of one proposal, and logs a failure.
+fn count_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
+    let statements = requests.iter().map(|request| request.statement_count).sum();
+    match result {
         QueueResult::Applied(_) => {
             increment(&counters.requests.queued_executions_ok);
             add(&counters.requests.queued_executions_num_stmts_tx, statements);
         }
         QueueResult::Failed { message, code } => {
             increment(&counters.requests.queued_executions_failed);
-            error!(%message, %code, requests = batch.count, "dropping queued writes after a permanent failure");
+            error!(%message, %code, requests = requests.len(), "dropping queued writes after a permanent failure");
         }
-    }
-    add(&counters.queue.objects_tx, batch.count);
-    service
-        .queue()
-        .flushed_sequence
-        .store(batch.sequence, Ordering::Release);
-    for waiter in batch.waiters {
-        // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
-        waiter.send(result.clone()).ok();
     }
 }
 
 /// Proposes a batch, retrying until it is applied or fails permanently.
-async fn propose_batch(service: &Service, mut sql: SqlRequest, identity: &CallerIdentity) -> QueueResult {
-    sql.atomic = service.queue().options.transaction;
+///
+/// # Errors
+///
+/// If the leader has discarded the batch because of its statements, and no attempt has taken effect, returns the
+/// failure and the statements.
+async fn propose_batch(
+    service: &Service,
+    statements: Vec<Statement>,
+    identity: &CallerIdentity,
+) -> Result<QueueResult, (QueueResult, Vec<Statement>)> {
+    if statements.is_empty() {
+        return Ok(QueueResult::Applied(0));
+    }
+    let caller = Caller {
+        identity: identity.clone(),
+        ..Caller::internal(ATTEMPT_TIMEOUT)
+    };
+    let sql = SqlRequest {
+        statements,
+        atomic: service.queue().options.transaction,
+        client_id: caller.client_id(),
+        ..SqlRequest::default()
+    };
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
@@ -391,16 +431,23 @@ async fn propose_batch(service: &Service, mut sql: SqlRequest, identity: &Caller
         if !service.is_leader() && service.leader().is_some() {
             increment(&service.counters().requests.queued_executions_not_leader);
         }
-        let caller = Caller {
-            identity: identity.clone(),
-            ..Caller::internal(ATTEMPT_TIMEOUT)
-        };
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
-        let error = match attempt.and_then(|served| served.try_map(sql::into_reply)) {
-            Ok(served) => match reply_to_batch_result(served.response) {
-                Ok(result) => return result,
-                Err(error) => error,
-            },
+        let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
+        // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
+        if reply.as_ref().is_ok_and(sql::is_aborted) {
+            reply = Err(Error::new(FailureKind::WriteDiscarded, "the leader discarded the write"));
+        }
+        if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
+            && matches!(error.kind(), FailureKind::WriteTimeout | FailureKind::WriteDiscarded)
+        {
+            let earlier_reply = match sql.key.clone().filter(|_| unknown_outcome_error.is_some()) {
+                Some(key) => service.resolve_write(&caller, key).await.transpose(),
+                None => None,
+            };
+            reply = earlier_reply.ok_or_else(|| (to_failure(error, NOT_APPENDED), mem::take(&mut sql.statements)))?;
+        }
+        let error = match reply.and_then(reply_to_batch_result) {
+            Ok(result) => return Ok(result),
             Err(error) => error,
         };
         let counters = &service.counters().requests;
@@ -417,19 +464,20 @@ async fn propose_batch(service: &Service, mut sql: SqlRequest, identity: &Caller
                 unknown_outcome_error.get_or_insert(error);
             }
             WriteOutcome::Rejected => {
-                let (error, code) = match &unknown_outcome_error {
-                    Some(unknown_outcome_error) => {
-                        (error.after_unknown_outcome(unknown_outcome_error), OUTCOME_UNKNOWN)
-                    }
-                    None => (error, NOT_APPENDED),
-                };
-                return QueueResult::Failed {
-                    message: error.to_string(),
-                    code: code.to_owned(),
-                };
+                return Ok(match &unknown_outcome_error {
+                    Some(unknown) => to_failure(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
+                    None => to_failure(&error, NOT_APPENDED),
+                });
             }
         }
         tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+fn to_failure(error: &Error, code: &str) -> QueueResult {
+    QueueResult::Failed {
+        message: error.to_string(),
+        code: code.to_owned(),
     }
 }
 
@@ -464,16 +512,20 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
 struct Batch {
     /// The identity shared by all requests in the batch.
     identity: CallerIdentity,
-    sql: SqlRequest,
+    statements: Vec<Statement>,
     /// The sequence number of the last request in the batch.
     sequence: u64,
-    count: usize,
     bytes: usize,
     /// Whether the batch contains a request that needs its own log entry.
     needs_own_entry: bool,
-    waiters: Vec<oneshot::Sender<QueueResult>>,
-    /// The memory reservations of the requests, which are released when the batch finishes.
-    permits: Vec<QueueMemoryPermit>,
+    requests: Vec<BatchedRequest>,
+}
+
+/// A request whose statements are in a [`Batch`].
+struct BatchedRequest {
+    statement_count: usize,
+    done: oneshot::Sender<QueueResult>,
+    _permit: QueueMemoryPermit,
 }
 
 impl Batch {
@@ -487,14 +539,16 @@ impl Batch {
         self.needs_own_entry = item.needs_own_entry();
         self.identity = item.identity;
         self.sequence = item.sequence;
-        self.count += 1;
         self.bytes += item.bytes;
-        if self.sql.statements.is_empty() {
-            self.sql.statements = item.statements;
+        self.requests.push(BatchedRequest {
+            statement_count: item.statements.len(),
+            done: item.done,
+            _permit: item.permit,
+        });
+        if self.statements.is_empty() {
+            self.statements = item.statements;
         } else {
-            self.sql.statements.extend(item.statements);
+            self.statements.extend(item.statements);
         }
-        self.waiters.extend(item.done.filter(|waiter| !waiter.is_closed()));
-        self.permits.push(item.permit);
     }
 }

@@ -22,6 +22,8 @@
 //! * The leader checks the client's credentials against its own users file, even if the forwarding node has already
 //!   checked them.
 //! * An operation that the leader may have received is not retried unless it has an idempotency key or is idempotent.
+//! * SQL that got no response is resent at most once, because it may be what crashed the leader. Resending after a
+//!   response that guarantees "no effect" is unlimited.
 //! * An error that guarantees "no effect" applies only to the attempt that caused it. If the leader may have received
 //!   an earlier attempt of a write, the outcome is unknown.
 
@@ -51,6 +53,15 @@ const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Default timeout for a forwarded request that does not specify one.
 const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
+/// Number of attempts without a response after which an operation that executes SQL is no longer resent.
+const NO_RESPONSES_MAX: u32 = 2;
+
+/// How often a node checks that the leader is still alive while a forwarded write runs past the request's timeout.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Stands in for an unlimited execution time where a deadline is required.
+const EXECUTION_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
 impl Service {
     /// Runs an operation locally or forwards it, depending on where it must run. After a failure, `forwarded` still
@@ -112,7 +123,7 @@ impl Service {
         forwarded.credentials = caller.identity.credentials().cloned();
         forwarded.timeout_ms = u64::try_from(caller.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
         let deadline = Instant::now() + caller.timeout;
-        let result = backend.peers.forward(&member.peer, forwarded, 0, deadline).await;
+        let result = backend.forward(&member.peer, forwarded, 0, deadline).await;
         let response = result.map_err(|error| {
             let kind = match error {
                 PeerError::Unreachable { .. } | PeerError::Rejected { .. } => FailureKind::NotAppended,
@@ -335,6 +346,38 @@ impl Service {
     }
 }
 
+impl Backend {
+    /// Like [`Peers::forward`], but keeps waiting after `deadline` while `peer` may still be executing the operation's
+    /// SQL. The peer enforces the timeouts itself, so this only requires evidence that the peer is alive.
+    async fn forward(
+        &self,
+        peer: &Peer,
+        forwarded: &mut ForwardedRequest,
+        attempts: u32,
+        deadline: Instant,
+    ) -> Result<Result<OperationResponse, RouteError>, PeerError> {
+        let operation = forwarded.operation.as_ref();
+        let Some(execution_time) = operation.and_then(|operation| operation.execution_time_max(&self.node)) else {
+            return self.peers.forward(peer, forwarded, attempts, deadline).await;
+        };
+        let peer_failed = async {
+            tokio::time::sleep_until(deadline).await;
+            while self.node.leader().is_some_and(|leader| leader.id == peer.id) {
+                tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+            }
+        };
+        let extended = deadline + execution_time.min(EXECUTION_WAIT_MAX);
+        tokio::select! {
+            biased;
+            result = self.peers.forward(peer, forwarded, attempts, extended) => result,
+            () = peer_failed => Err(PeerError::NoResponse {
+                address: peer.address.clone(),
+                cause: io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for response"),
+            }),
+        }
+    }
+}
+
 /// Why an operation did not complete on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RouteError {
@@ -383,6 +426,8 @@ struct RetryState<'s> {
     transfer_deadline: Option<Instant>,
     /// Number of requests sent to other nodes.
     attempts: u32,
+    /// Number of those requests that got no response.
+    no_responses: u32,
     /// Whether the operation has been retried.
     has_retried: bool,
     /// The most recent connection error.
@@ -399,6 +444,7 @@ impl<'s> RetryState<'s> {
             leader_hint: None,
             transfer_deadline: None,
             attempts: 0,
+no_responses: 0,
             has_retried: false,
             unreachable_error: None,
             no_response_error: None,
@@ -437,10 +483,7 @@ impl<'s> RetryState<'s> {
         }
         let remaining = self.deadline.saturating_duration_since(Instant::now());
         forwarded.timeout_ms = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX).max(1);
-        let result = self
-            .backend
-            .peers
-            .forward(leader, forwarded, self.attempts, self.deadline)
+        let result = self.backend.forward(leader, forwarded, self.attempts, self.deadline)
             .await;
         self.attempts += 1;
         let served_by = Some(leader.address.clone());
@@ -465,6 +508,7 @@ impl<'s> RetryState<'s> {
             }
             Err(PeerError::NoResponse { address, cause }) => {
                 debug!(%address, %cause, "no response from leader");
+self.no_responses += 1;
                 self.no_response_error = Some(if forwarded.operation.as_ref().is_some_and(Operation::is_read) {
                     Error::new(
                         FailureKind::Rejected,
@@ -505,7 +549,10 @@ impl<'s> RetryState<'s> {
     /// Waits before the next attempt, or fails if the operation must not be retried.
     async fn wait_before_retry(&mut self, forwarded: &ForwardedRequest) -> Result<(), Error> {
         let now = Instant::now();
-        let is_safe = forwarded.operation.as_ref().map(Operation::retryability) == Some(Retryability::Safe);
+        let is_safe = forwarded.operation.as_ref().is_some_and(|operation| {
+            let may_crash_leader = || operation.execution_time_max(&self.backend.node).is_some();
+            operation.retryability() == Retryability::Safe && !(self.no_responses >= NO_RESPONSES_MAX && may_crash_leader())
+        });
         let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);
         if is_expired || (self.no_response_error.is_some() && !is_safe) {
             let unreachable = self

@@ -221,6 +221,15 @@ pub struct TransactionStatements {
     /// results.
     #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
+    /// The limit on the execution time of these statements, in microseconds; 0 selects the server's default.
+    #[prost(uint64, tag = "20")]
+    pub db_timeout_us: u64,
+}
+
+impl TransactionStatements {
+    pub(crate) fn execution_timeout(&self) -> Option<Duration> {
+        (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us))
+    }
 }
 
 /// A request to commit or roll back a transaction.
@@ -493,6 +502,7 @@ impl Service {
             token,
             statements,
             kind: kind.into(),
+ db_timeout_us: 0,
         };
         self.run_on_owner(caller, Operation::Transact(statements)).await
     }
@@ -665,6 +675,7 @@ impl Service {
         let Some(transaction) = guard.as_mut() else {
             return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
         };
+        transaction.set_execution_timeout(request.execution_timeout());
         let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
         match running.await {
             Ok(results) => {

@@ -12,21 +12,25 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use command::request::{RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout};
+use command::entry::AbortTransaction;
+use command::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest};
 use command::rows::RowEncoder;
 use command::sql;
 use sqlite::QueryOptions;
-use store::node::ReadRequest;
+use store::node::write_queue::WriteOptions;
+use store::node::{ABORTED_CODE, ReadRequest};
 
 use crate::counters::increment;
 use crate::error::{Error, FailureKind};
-use crate::operation::{Operation, OperationResponse, SqlRequest};
+use crate::operation::{ForwardedRequest, Operation, OperationResponse, SqlRequest};
 use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
 use crate::route::RouteError;
 use crate::{Backend, Caller, Served, Service, authorize};
 
 #[cfg(test)]
 mod tests;
+
+const LEADER_FAILED_MESSAGE: &str = "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -48,8 +52,9 @@ impl Service {
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
         check_request(caller, &sql)?;
-        let mut forwarded = Operation::Execute(sql).into();
-        self.run(caller, &mut forwarded, RowEncoder::default)
+        let client_id = caller.client_id();
+        let operation = Operation::Execute(SqlRequest { client_id, ..sql });
+        self.route_write(caller, operation, RowEncoder::default)
             .await?
             .try_map(into_reply)
     }
@@ -80,14 +85,61 @@ impl Service {
     ) -> Result<Served<OperationResponse>, Error> {
         authorize(caller, Permission::Request)?;
         check_request(caller, &sql)?;
-        let mut forwarded = Operation::Request(sql).into();
-        let served = self.run(caller, &mut forwarded, encoder).await?;
+        let client_id = caller.client_id();
+        let operation = Operation::Request(SqlRequest { client_id, ..sql });
+        let served = self.route_write(caller, operation, encoder).await?;
         served.try_map(|response| match response {
             OperationResponse::Reply(_) | OperationResponse::Body(_) => Ok(response),
             OperationResponse::Transaction(_) => {
                 Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
             }
         })
+    }
+
+    /// Runs a request that may write. Reports a timeout as the result of the statements, as rqlite does, and tries to
+    /// resolve an unknown outcome.
+    async fn route_write<E: ResultEncoder>(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<OperationResponse>, Error> {
+        let started_at = tokio::time::Instant::now();
+        let mut forwarded = ForwardedRequest::from(operation);
+        let served = self.run(caller, &mut forwarded, encoder).await;
+        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation) else {
+            return served;
+        };
+        let timeout = caller.timeout.saturating_sub(started_at.elapsed());
+        // A client's own key stays unresolved, so that the client can still retry the write.
+        let key = sql.key.clone().filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
+        let reply = match (error.kind(), key) {
+            (FailureKind::WriteTimeout, _) => make_timeout_reply(&sql, error),
+            (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
+                let caller = Caller {
+                    timeout,
+                    ..caller.clone()
+                };
+                match Box::pin(self.resolve_write(&caller, key)).await {
+                    Ok(Some(reply)) => reply,
+                    Ok(None) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
+                    Err(_) => return served,
+                }
+            }
+            _ => return served,
+        };
+        Ok(Served {
+            response: OperationResponse::Reply(reply),
+            served_by: None,
+        })
+    }
+
+    /// Determines the outcome of the write with `key` without running the write. Returns its reply, or `None` if it had
+    /// no effect and never will.
+    pub(crate) async fn resolve_write(&self, caller: &Caller, key: IdempotencyKey) -> Result<Option<WriteReply>, Error> {
+        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
+        let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
+        Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
     /// Runs the statements of `operation` on this node.
@@ -119,26 +171,28 @@ impl Service {
         kind: RequestKind,
     ) -> Result<OperationResponse, RouteError> {
         self.check_not_restoring()?;
-        let prepared = backend.node.prepare_write(WriteRequest {
-            steps_max: match sql.db_timeout_us {
-                0 => 0,
-                us => steps_for_timeout(Duration::from_micros(us)),
-            },
+        let options = WriteOptions {
+            execution_time_max: sql.execution_time_max(&backend.node),
+            client_id: sql.client_id,
+            client: caller.client,
+        };
+        let write = WriteRequest {
             key: sql.key.take(),
             application_tables: sql.application_tables,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
-        });
-        match backend.node.write_prepared(&prepared, caller.timeout).await {
+        };
+        let (result, submitted) = backend.node.write_with(write, options, caller.timeout).await;
+        match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
                 let time = Duration::from_nanos(ns);
                 if self.is_slow(time) {
-                    self.log_slow_in_background(backend, prepared.into_write().statements, time, caller);
+                    self.log_slow_in_background(backend, submitted.into_write().statements, time, caller);
                 }
                 Ok(OperationResponse::Reply(reply))
             }
             Err(error) => {
-                let write = prepared.into_write();
+                let write = submitted.into_write();
                 (sql.statements, sql.key) = (write.statements, write.key);
                 Err(error.into())
             }
@@ -201,6 +255,22 @@ impl Service {
         if sql.atomic {
             increment(transactions);
         }
+    }
+}
+
+/// Returns whether `reply` reports that [`Service::resolve_write`] has prevented the write from taking effect.
+pub(crate) fn is_aborted(reply: &WriteReply) -> bool {
+    reply.error.as_ref().is_some_and(|error| error.code == ABORTED_CODE)
+}
+
+/// Returns the reply for a write that timed out. The whole request was discarded, so every statement reports `error`.
+/// An atomic request stops at its first error.
+fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
+    let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
+    let count = if sql.atomic { 1 } else { statements.count().max(1) };
+    WriteReply {
+        outcomes: vec![StatementResult::new(OutcomeKind::Error(error.to_string())); count],
+        ..WriteReply::default()
     }
 }
 

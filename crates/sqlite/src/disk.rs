@@ -339,9 +339,7 @@ pub fn reserve_free_space(bytes: u64) {
 /// Marks the start of a write transaction on this thread.
 ///
 /// A transaction may append [`TRANSACTION_UNCHECKED_BYTES`] before its first free space check, so a small transaction
-/// can be applied as long as the disk has any space left. This matters when the node has paused at a large write
-/// because its disk is nearly full. The leader may then decide to skip that write, and this node must still be able to
-/// commit the small transaction that records the decision.
+/// can be applied as long as the disk has any space left.
 pub(crate) fn begin_transaction() {
     UNCHECKED_BYTES_LEFT.set(TRANSACTION_UNCHECKED_BYTES);
 }

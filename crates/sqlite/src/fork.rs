@@ -47,8 +47,9 @@ use crate::read::pool::ReaderPool;
 use crate::system_tables;
 use crate::write::authorizer::{EnabledSettings, Setting};
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
-use crate::write::transaction::{self, TimedStatement, TransactionRun, TransactionStepOutcome};
-use crate::write::writer::{self, Interrupt};
+use crate::write::transaction::{self, TimedStatement, TransactionRun};
+use crate::write::writer;
+use crate::write::interrupt::Interrupt;
 
 #[cfg(test)]
 mod tests;
@@ -59,10 +60,6 @@ const CACHED_STATEMENTS_MAX: usize = 64;
 /// connection caches the same pages.
 const SNAPSHOT_CACHE_PAGES: &str = "16";
 
-/// Error message for a transaction that exceeds [`ForkLimits::wal_bytes_max`].
-const TRANSACTION_TOO_LARGE_MESSAGE: &str =
-    "the transaction exceeded its size limit; split the work into smaller steps and commit each step separately";
-
 /// Query for the applied index and for the two values from which [`system_tables::content_id`] is computed.
 const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
 const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
@@ -71,25 +68,6 @@ const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_database_header>
 const SCHEMA_VERSION_OFFSET: usize = 40;
-
-/// Limits on forks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForkLimits {
-    /// Maximum number of concurrently open forks.
-    pub open_max: usize,
-    /// Maximum size of a fork's private WAL, which receives the writes that overflow its page cache. The first MiB is
-    /// kept in memory and the rest in a temporary file.
-    pub wal_bytes_max: u64,
-}
-
-impl Default for ForkLimits {
-    fn default() -> Self {
-        Self {
-            open_max: 256,
-            wal_bytes_max: 1 << 30,
-        }
-    }
-}
 
 /// Options for opening a fork.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,23 +79,13 @@ pub struct ForkOptions {
     pub foreign_keys: bool,
     /// The client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` at BEGIN.
     pub counters: SessionCounters,
-    /// Maximum number of VM steps for all writes combined. 0 selects the default.
-    pub steps_max: u64,
-}
-
-/// Limits on one statement in a fork.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ForkStatementLimits {
-    /// Maximum number of VM steps. 0 selects the default for a query, and the transaction's remaining budget for a
-    /// write.
-    pub steps_max: u64,
 }
 
 /// Opens forks of the current database and pools their connections.
 pub struct ForkPool {
     readers: Arc<ReaderPool>,
     database: DatabaseOptions,
-    limits: ForkLimits,
+    open_max: usize,
     state: Arc<Mutex<PoolState>>,
 }
 
@@ -138,12 +106,13 @@ struct PoolState {
 }
 
 impl ForkPool {
-    /// Creates an empty pool. Each fork is opened on the database generation that `readers` is using at that time.
-    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, limits: ForkLimits) -> Self {
+    /// Creates an empty pool for up to `open_max` forks.
+    /// Each fork is opened on the database generation that `readers` is using at that time.
+    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, open_max: usize) -> Self {
         Self {
             readers,
             database,
-            limits,
+            open_max,
             state: Arc::default(),
         }
     }
@@ -155,7 +124,7 @@ impl ForkPool {
     /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
     /// mean that the database could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
-        let slot = ForkSlot::acquire(&self.state, &self.limits)?;
+        let slot = ForkSlot::acquire(&self.state, self.open_max)?;
         let idle = self.take_idle();
         disk::clear_failure();
         // Each connection parses the whole schema, so opening a connection counts against the node's memory limit for
@@ -164,11 +133,11 @@ impl ForkPool {
         let connection = idle.map_or_else(|| self.open_connection(), Ok);
         let mut connection = connection.map_err(limits::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
-        let interrupt = connection.context.budget.interrupt.clone();
+        let interrupt = connection.context.interrupt.clone();
         let (snapshot, schema_version) =
             ForkSnapshot::take(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
-        let begin_result = connection.begin_transaction(&snapshot, schema_version, options, &self.limits);
+        let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
         begin_result.map_err(limits::busy_if_out_of_memory)?;
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
         // whether the memory limit was hit.
@@ -186,7 +155,7 @@ impl ForkPool {
         drop(state);
         Ok(Fork {
             connection: Some(connection),
-            run: TransactionRun::new(options.counters, options.steps_max, options.is_read_only),
+            run: TransactionRun::new(options.counters, options.is_read_only),
             limits: self.database.limits,
             snapshot,
             has_ended: false,
@@ -255,13 +224,13 @@ impl ForkPool {
     }
 }
 
-/// One of the [`ForkLimits::open_max`] slots for an open fork. Released on drop.
+/// One of the pool's slots for an open fork. Released on drop.
 struct ForkSlot(Arc<Mutex<PoolState>>);
 
 impl ForkSlot {
-    fn acquire(pool: &Arc<Mutex<PoolState>>, limits: &ForkLimits) -> Result<Self, Error> {
+    fn acquire(pool: &Arc<Mutex<PoolState>>, open_max: usize) -> Result<Self, Error> {
         let mut state = pool.lock();
-        if state.open >= limits.open_max {
+        if state.open >= open_max {
             return Err(Error::Busy);
         }
         state.open += 1;
@@ -314,14 +283,11 @@ impl ForkConnection {
         let (snapshot, _) = ForkSnapshot::take(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
-        context
-            .budget
-            .set_large_value_limit(snapshot.page_bytes as u64, options.limits.large_value_bytes_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
         writer::install_callbacks(&mut connection, &context)?;
-        fork_vfs::attach_snapshot(&connection, None, 0);
+        fork_vfs::attach_snapshot(&connection, None);
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
@@ -346,10 +312,9 @@ impl ForkConnection {
         snapshot: &Arc<ForkSnapshot>,
         schema_version: [u8; 4],
         options: &ForkOptions,
-        limits: &ForkLimits,
     ) -> Result<(), Error> {
         let connection = self.cached_connection.connection();
-        fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)), limits.wal_bytes_max);
+        fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)));
         let engine = self.engine();
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
         engine.run_internal("BEGIN")?;
@@ -368,7 +333,7 @@ impl ForkConnection {
         }
         let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
         self.reader = snapshot.end();
-        fork_vfs::attach_snapshot(self.cached_connection.connection(), None, 0);
+        fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
         is_rolled_back && self.reader.is_some()
     }
 }
@@ -480,16 +445,13 @@ impl ForkSnapshot {
             let at = offset + filled as u64;
             let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
             let mut copied = 0;
-            // The memory that this internal query allocates must not count toward the large-value limit of the client
-            // statement that needs the page.
-            let read = limits::without_value_tracking(|| {
+let read = 
                 system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
                     if let [CellRef::Blob(page)] = row {
                         copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
                         buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
                     }
-                })
-            });
+                });
             let message = match read {
                 Ok(()) if copied > 0 => {
                     filled += copied;
@@ -574,7 +536,6 @@ impl Fork {
         kind: RequestKind,
         clock_us: i64,
         seed: u64,
-        limits: ForkStatementLimits,
     ) -> Result<ForkStatementResult, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
@@ -589,10 +550,9 @@ impl Fork {
             kind,
             clock_us,
             seed,
-            steps_max: limits.steps_max,
         };
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
-        let outcome = self.classify_outcome(connection, outcome);
+        let outcome = self.classify_outcome(outcome);
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         self.has_ended = outcome.as_ref().map_or(true, |result| result.ended_transaction);
         outcome
@@ -603,8 +563,7 @@ impl Fork {
     /// abort or an exceeded limit.
     fn classify_outcome(
         &self,
-        connection: &ForkConnection,
-        outcome: Result<TransactionStepOutcome, Error>,
+        outcome: Result<ForkStatementResult, Error>,
     ) -> Result<ForkStatementResult, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
@@ -612,14 +571,7 @@ impl Fork {
         if let Some(message) = limits::take_memory_error() {
             return Err(ForkError::LimitExceeded(message));
         }
-        if fork_vfs::is_wal_full(connection.cached_connection.connection()) {
-            return Err(ForkError::LimitExceeded(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
-        }
-        let outcome = outcome.map_err(ForkError::Node)?;
-        match outcome.exceeded_limit {
-            Some(limit) => Err(ForkError::LimitExceeded(limit.to_owned())),
-            None => Ok(outcome.client_result),
-        }
+        outcome.map_err(ForkError::Node)
     }
 
     /// Checks that no deferred foreign key violation would prevent a commit.

@@ -7,12 +7,12 @@
 //! | lengths and attached databases | readers or the writer | [`reader_limits`], [`writer_limits`] |
 //! | nesting depth and token count | each statement, and the views of a database | [`check_statement_size`], [`find_too_deep_view`] |
 //! | schema size | each database | [`check_schema_size`] |
-//! | memory | each thread that runs SQLite | [`MemoryScope`], [`begin_large_value_tracking`] |
+//! | memory | each thread that runs SQLite | [`MemoryScope`] |
 //!
 //! Readers run statements for clients with the `query` permission, and the writer for clients with `execute`. PRAGMAs
 //! are restricted separately, by the authorizers in `read` and `write`.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -465,13 +465,9 @@ thread_local! {
             peak: Cell::new(0),
             granted_bytes: Cell::new(i64::MAX),
             is_read: Cell::new(false),
-            is_value_limit_exceeded: Cell::new(false),
             is_read_memory_denied: Cell::new(false),
-            threshold_bytes: Cell::new(usize::MAX),
-            large_value_count: Cell::new(0),
         }
     };
-    static LARGE_VALUES: RefCell<LargeValues> = const { RefCell::new(LargeValues { allocations: Vec::new(), bytes: 0, bytes_max: 0 }) };
 }
 
 /// Derives two memory limits from `bytes`, the total memory of the machine or container. Sets the limit for all reads
@@ -491,13 +487,10 @@ pub fn configure_memory(bytes: u64) -> i64 {
 /// | Statement | Condition | Consequence |
 /// | --- | --- | --- |
 /// | read | needs more memory than the node has left for reads | the read fails |
-/// | write | its large values exceed [`SqlLimits::large_value_bytes_max`] | the statement fails on every node (invariant D13) |
-/// | write | exceeds [`SqlLimits::entry_memory_max`] for any reason | this node pauses applying entries, and the leader may skip the entry (invariant D4) |
+/// | write | exceeds [`SqlLimits::entry_memory_max`] | the leader discards the write; a follower pauses applying entries (invariant D4) |
 ///
 /// Total memory usage never determines the result of a write, because caches and batches differ between nodes
-/// (invariant D3). In contrast, allocations for strings and BLOBs are the same on every node. The allocator recognizes
-/// large strings and BLOBs by a size threshold that no other allocation of a running statement reaches
-/// ([`begin_large_value_tracking`]).
+/// (invariant D3).
 ///
 /// SQLite runs a statement on a single thread, so all counters are thread-local except for the total of all reads.
 pub(crate) struct MemoryScope(());
@@ -508,8 +501,8 @@ impl MemoryScope {
         Self::begin(true, READ_INCREMENT_BYTES)
     }
 
-    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, this node pauses applying
-    /// log entries.
+    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, resource exhaustion is
+    /// recorded.
     pub(crate) fn for_write(bytes_max: i64) -> Self {
         Self::begin(false, bytes_max)
     }
@@ -538,7 +531,7 @@ pub(crate) fn busy_if_out_of_memory(error: Error) -> Error {
 }
 
 /// Returns whether this node has enough memory for a schema that occupies `bytes` after the current write. If not,
-/// records resource exhaustion, which pauses apply.
+/// records resource exhaustion.
 ///
 /// The token limit in [`check_schema_size`] is not enough, because a short index definition can cover thousands of
 /// columns. The schema may use only a third of the memory limit for a write, because integrity checks, backups and
@@ -592,14 +585,8 @@ struct MemoryAccount {
     /// Bytes that the thread may use. Unlimited outside a scope.
     granted_bytes: Cell<i64>,
     is_read: Cell<bool>,
-    /// Whether the current statement exceeded the limit on large values.
-    is_value_limit_exceeded: Cell<bool>,
     /// Whether the current read needed more memory than the node had left for reads.
     is_read_memory_denied: Cell<bool>,
-    /// Size threshold for large values, or `usize::MAX` if tracking is off.
-    threshold_bytes: Cell<usize>,
-    /// Number of entries in [`LargeValues::allocations`].
-    large_value_count: Cell<usize>,
 }
 
 impl MemoryAccount {
@@ -612,7 +599,7 @@ impl MemoryAccount {
                 operation: disk::MEMORY_LIMIT_OPERATION,
                 path: None,
                 message: format!(
-                    "applying the log entry needs more than {} MB of memory, which is this node's limit for a write",
+                    "the write needs more than {} MB of memory, which is the limit for a write",
                     self.granted_bytes.get() >> 20
                 ),
                 is_resource_exhausted: true,
@@ -650,7 +637,7 @@ fn out_of_memory_message() -> String {
 /// node has no memory left for reads. For a write, this does nothing and returns true.
 pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
     let is_read = MEMORY_ACCOUNT.with(|account| account.is_read.get());
-    !is_read || without_value_tracking(|| try_charge_memory(bytes as usize))
+    !is_read || try_charge_memory(bytes as usize)
 }
 
 /// A reservation of part of the node's memory limit for reads. It covers memory that a [`MemoryScope`] does not track,
@@ -728,60 +715,9 @@ impl AsRef<[u8]> for ReservedBytes {
     }
 }
 
-/// The large values that the current write statement has allocated. There are few, so a linear search is fine.
-struct LargeValues {
-    /// The address and length of each value.
-    allocations: Vec<(usize, usize)>,
-    bytes: usize,
-    bytes_max: usize,
-}
-
-impl LargeValues {
-    fn fits(&self, bytes: usize) -> bool {
-        self.bytes.saturating_add(bytes) <= self.bytes_max
-    }
-}
-
-/// Starts tracking values of at least `threshold_bytes`. The current statement may keep `bytes_max` bytes of such
-/// values in memory at a time.
-pub(crate) fn begin_large_value_tracking(threshold_bytes: usize, bytes_max: u64) {
-    LARGE_VALUES.with_borrow_mut(|values| {
-        values.allocations.clear();
-        values.bytes = 0;
-        values.bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-    });
-    MEMORY_ACCOUNT.with(|account| {
-        account.large_value_count.set(0);
-        account.is_value_limit_exceeded.set(false);
-        account.threshold_bytes.set(threshold_bytes);
-    });
-}
-
-/// Ends [`begin_large_value_tracking`], and returns whether the statement exceeded the limit.
-pub(crate) fn end_large_value_tracking() -> bool {
-    MEMORY_ACCOUNT.with(|account| {
-        account.threshold_bytes.set(usize::MAX);
-        account.large_value_count.set(0);
-        account.is_value_limit_exceeded.replace(false)
-    })
-}
-
-/// Runs `work` without tracking its allocations as large values. Use this for allocations that may differ between
-/// replicas, and so must not affect a write's result.
-pub(crate) fn without_value_tracking<T>(work: impl FnOnce() -> T) -> T {
-    let before = MEMORY_ACCOUNT.with(|account| account.threshold_bytes.replace(usize::MAX));
-    let result = work();
-    MEMORY_ACCOUNT.with(|account| account.threshold_bytes.set(before));
-    result
-}
-
 /// Accounts for an allocation of `bytes`, or returns false if it would exceed this thread's limit.
 pub(crate) fn try_charge_memory(bytes: usize) -> bool {
     MEMORY_ACCOUNT.with(|account| {
-        if bytes >= account.threshold_bytes.get() && !LARGE_VALUES.with_borrow(|values| values.fits(bytes)) {
-            account.is_value_limit_exceeded.set(true);
-            return false;
-        }
         let used = account.used.get().wrapping_add(bytes as i64);
         if used > account.granted_bytes.get() && !account.request_more_memory(used) {
             return false;
@@ -792,30 +728,7 @@ pub(crate) fn try_charge_memory(bytes: usize) -> bool {
     })
 }
 
-/// Records the address of an allocation that [`try_charge_memory`] allowed.
-pub(crate) fn record_allocation(address: usize, bytes: usize) {
-    MEMORY_ACCOUNT.with(|account| {
-        if bytes >= account.threshold_bytes.get() {
-            LARGE_VALUES.with_borrow_mut(|values| {
-                values.allocations.push((address, bytes));
-                values.bytes += bytes;
-                account.large_value_count.set(values.allocations.len());
-            });
-        }
-    });
-}
-
-/// Records that the allocation at `address` was freed.
-pub(crate) fn record_free(address: usize, bytes: usize) {
-    MEMORY_ACCOUNT.with(|account| {
-        account.used.set(account.used.get().wrapping_sub(bytes as i64));
-        if account.large_value_count.get() > 0 {
-            LARGE_VALUES.with_borrow_mut(|values| {
-                if let Some(index) = values.allocations.iter().position(|(known, _)| *known == address) {
-                    values.bytes -= values.allocations.swap_remove(index).1;
-                    account.large_value_count.set(values.allocations.len());
-                }
-            });
-        }
-    });
+/// Records that an allocation of `bytes` was freed.
+pub(crate) fn record_free(bytes: usize) {
+    MEMORY_ACCOUNT.with(|account| account.used.set(account.used.get().wrapping_sub(bytes as i64)));
 }

@@ -66,29 +66,15 @@ impl Default for DatabaseOptions {
 /// Limits on the statements of a write. A write that exceeds a limit fails, so all nodes must use the same limits
 /// (invariant D13).
 ///
-/// Two limits work differently, because their effect depends on the local machine: `entry_time_max` and
-/// `entry_memory_max`. Exceeding either of them never fails a statement directly. Instead, the leader may decide that
-/// all nodes skip the log entry.
+/// The exception is `entry_memory_max`, which depends on the local machine and never becomes a statement's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SqlLimits {
     /// Maximum size of a string, BLOB or row, in bytes.
     pub length_max: i32,
     /// Maximum length of a SQL string, in bytes.
     pub sql_length_max: i32,
-    /// Maximum number of VM steps for a write request that does not set its own limit.
-    pub steps_max: u64,
-    /// Maximum bytes of text and BLOB data that each statement of a write may add to the database, regardless of its
-    /// step count. The default is far larger than a connection's page cache.
-    pub stored_bytes_max: u64,
-    /// Maximum time that applying an entry may take on the leader before the leader skips the entry. This complements
-    /// `steps_max`, because step counts do not reflect the cost of virtual tables or large values. A request that sets
-    /// `db_timeout` may run for three times that timeout. Schema changes are exempt.
-    pub entry_time_max: Duration,
-    /// Maximum total size of the large strings and BLOBs that a write statement keeps in memory at a time. The default
-    /// is chosen to fit on the smallest supported node (docs/reference/limits.md).
-    pub large_value_bytes_max: u64,
-    /// Maximum memory, in bytes, that applying an entry may use on this node for any purpose. The node pauses at an
-    /// entry that needs more, and the leader skips the entry if no voter has enough memory.
+    /// Maximum memory, in bytes, that applying an entry may use on this node for any purpose. The leader discards a
+    /// write that needs more. A follower pauses at such an entry, and resyncs.
     pub entry_memory_max: i64,
     /// Maximum bytes of schema that a write request may cause SQLite to reparse. SQLite rereads the whole schema after
     /// every schema change. Parsing the default amount takes a few seconds.
@@ -102,11 +88,6 @@ impl Default for SqlLimits {
         Self {
             length_max: 64 << 20,
             sql_length_max: 64 << 20,
-            // Equivalent to `db_timeout=1s`.
-            steps_max: 100_000_000,
-            stored_bytes_max: 1_000_000_000,
-            entry_time_max: Duration::from_secs(30),
-            large_value_bytes_max: 320 << 20,
             entry_memory_max: i64::MAX,
             schema_bytes_max: 200_000_000,
             reply_bytes_max: 32 << 20,
@@ -163,7 +144,7 @@ pub(crate) fn open_fork(
     let connection = Connection::open_with_flags_and_vfs(fork_vfs::DATABASE_NAME, flags, vfs.as_c_str())
         .map_err(Error::sqlite("open a connection for an interactive transaction"))?;
     // Attach the snapshot first, because configuring the connection reads the schema.
-    fork_vfs::attach_snapshot(&connection, Some(Arc::clone(snapshot)), 0);
+    fork_vfs::attach_snapshot(&connection, Some(Arc::clone(snapshot)));
     apply_common_settings(&connection, options)?;
     set_limits(&connection, limits::writer_limits(&options.limits))?;
     set_pragma(&connection, "synchronous", "OFF")?;

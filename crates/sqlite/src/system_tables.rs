@@ -49,7 +49,7 @@ const CREATE_TABLES: &str = "
 CREATE TABLE sqlite_quorlite(
   id INTEGER PRIMARY KEY, format INTEGER NOT NULL, term INTEGER, idx INTEGER, effect INTEGER NOT NULL,
   clock_us INTEGER NOT NULL, last_rowid INTEGER NOT NULL, changes INTEGER NOT NULL, total_changes INTEGER NOT NULL,
-  membership_term INTEGER, membership_idx INTEGER, membership BLOB NOT NULL, settings BLOB NOT NULL, skips BLOB NOT NULL
+  membership_term INTEGER, membership_idx INTEGER, membership BLOB NOT NULL, settings BLOB NOT NULL
 );
 CREATE TABLE sqlite_quorlite_keys(
   idx INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, body INTEGER NOT NULL, number INTEGER NOT NULL,
@@ -68,10 +68,10 @@ CREATE TABLE IF NOT EXISTS sqlite_quorlite_loads(id INTEGER PRIMARY KEY, bytes I
 ";
 const SELECT_DEFINITIONS: &str = "SELECT sql FROM sqlite_schema WHERE substr(name, 1, 15)='sqlite_quorlite'";
 const SELECT_STATE: &str = "SELECT format, term, idx, effect, clock_us, last_rowid, changes, total_changes, membership_term, \
-                    membership_idx, membership, settings, skips FROM sqlite_quorlite WHERE id=1";
+                    membership_idx, membership, settings FROM sqlite_quorlite WHERE id=1";
 const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx, effect, clock_us, last_rowid, changes, \
-                     total_changes, membership_term, membership_idx, membership, settings, skips) \
-                     VALUES(1,?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)";
+                     total_changes, membership_term, membership_idx, membership, settings) \
+                     VALUES(1,?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12)";
 
 /// The single row of `sqlite_quorlite`: the replica's log position, along with the counters, membership and settings
 /// that are replicated with the user's data.
@@ -95,8 +95,6 @@ pub struct ReplicaState {
     pub membership: Bytes,
     /// The encoded cluster settings. Empty until they are first set.
     pub settings: Bytes,
-    /// Log indexes of entries that are marked to be skipped or were recently skipped.
-    pub skips: Vec<u64>,
 }
 
 impl ReplicaState {
@@ -181,7 +179,7 @@ pub fn read_status(connection: &Connection) -> Result<SystemTableStatus, Error> 
 
 /// Creates the system tables with the initial `state`. The connection must have no open transaction and no authorizer.
 pub fn create(connection: &Connection, state: &ReplicaState) -> Result<(), Error> {
-    let row = state_row(state, &encode_skips(state)).map(to_value);
+    let row = state_row(state).map(to_value);
     with_writable_schema(connection, |connection| {
         connection
             .execute_batch(&format!("BEGIN IMMEDIATE;{CREATE_TABLES}{CREATE_LOADS_TABLE}"))
@@ -244,7 +242,6 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
                     (None, _) | (_, None) => None,
                 })
             };
-            let skips: Vec<u8> = row.get(12)?;
             Ok(ReplicaState {
                 applied: position(1)?,
                 effect: row.get::<_, i64>(3)? as u64,
@@ -255,12 +252,6 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
                 membership_at: position(8)?,
                 membership: row.get::<_, Vec<u8>>(10)?.into(),
                 settings: row.get::<_, Vec<u8>>(11)?.into(),
-                skips: skips
-                    .as_chunks()
-                    .0
-                    .iter()
-                    .map(|chunk| u64::from_le_bytes(*chunk))
-                    .collect(),
             })
         })
         .map_err(Error::sqlite("read sqlite_quorlite"))
@@ -268,11 +259,11 @@ pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
 
 /// Writes the replica state in the current transaction.
 pub(crate) fn write_state(connection: &CachedConnection, state: &ReplicaState) -> Result<(), SqlError> {
-    run_statement(connection, REPLACE_STATE, &state_row(state, &encode_skips(state)))
+    run_statement(connection, REPLACE_STATE, &state_row(state))
 }
 
-/// Returns the parameters for [`REPLACE_STATE`]. `skips` must come from [`encode_skips`].
-fn state_row<'s>(state: &'s ReplicaState, skips: &'s [u8]) -> [CellRef<'s>; 13] {
+/// Returns the parameters for [`REPLACE_STATE`].
+fn state_row(state: &ReplicaState) -> [CellRef<'_>; 12] {
     let position = |position: Option<Position>| match position {
         None => [CellRef::Null; 2],
         Some(Position { term, index }) => [CellRef::Integer(term as i64), CellRef::Integer(index as i64)],
@@ -292,12 +283,7 @@ fn state_row<'s>(state: &'s ReplicaState, skips: &'s [u8]) -> [CellRef<'s>; 13] 
         membership_index,
         CellRef::Blob(&state.membership),
         CellRef::Blob(&state.settings),
-        CellRef::Blob(skips),
     ]
-}
-
-fn encode_skips(state: &ReplicaState) -> Vec<u8> {
-    state.skips.iter().flat_map(|index| index.to_le_bytes()).collect()
 }
 
 /// Copies a cell into a value that rusqlite can bind.

@@ -35,7 +35,9 @@ pub struct Config {
     pub extensions: Vec<sqlite::LocalExtension>,
     /// Resource limits for statements. They must be the same on every node.
     pub limits: sqlite::SqlLimits,
-    /// Maximum `db_timeout` of a write that this node proposes. Longer timeouts are clamped.
+    /// Maximum execution time of a write that does not set its own timeout. Zero means unlimited.
+    pub write_timeout: Duration,
+    /// Upper bound for the execution time of every write, including schema changes. Zero means unlimited.
     pub write_timeout_max: Duration,
     /// Retention time for idempotency keys, applied to writes that this node proposes. Zero means one day.
     pub key_age_max: Duration,
@@ -106,7 +108,8 @@ impl Config {
             foreign_keys: false,
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
-            write_timeout_max: Duration::from_secs(60),
+            write_timeout: Duration::from_secs(60),
+write_timeout_max: Duration::ZERO,
             key_age_max: Duration::ZERO,
             key_bytes_max: 0,
             readers_max: 256,

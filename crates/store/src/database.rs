@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
-    DatabaseOptions, Extensions, FileRemover, ForkLimits, ForkPool, Generation, GenerationStore, MonotonicClock,
+    DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock,
     PendingGeneration, ReaderPool, ReaderPoolOptions,
 };
 
@@ -72,13 +72,9 @@ impl Databases {
             Arc::new(Instant::now),
         );
         let readers = Arc::new(readers);
-        let fork_limits = ForkLimits {
-            open_max: config.transactions.open_max,
-            ..ForkLimits::default()
-        };
         Ok(Self {
             generations: Mutex::new(generations),
-            forks: Arc::new(ForkPool::new(readers.clone(), options.clone(), fork_limits)),
+            forks: Arc::new(ForkPool::new(readers.clone(), options.clone(), config.transactions.open_max)),
             readers,
             options,
             compresses_transfers: config.compresses_databases,

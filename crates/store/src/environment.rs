@@ -29,6 +29,9 @@ pub use net::{BoxFuture, Channel, Duplex, FRAME_BYTES_MAX, QUEUED_FRAMES_MAX};
 #[cfg(test)]
 pub(crate) mod tests;
 
+/// The subdirectory of the data directory that contains the log.
+const LOG_DIR: &str = "log";
+
 /// The external dependencies of a node.
 #[derive(Clone)]
 pub struct Environment {
@@ -85,7 +88,8 @@ pub trait Clock: Send + Sync + 'static {
     }
 
     /// Returns the simulated delay between sending the last client reply for a batch of entries and notifying Raft that
-    /// the batch is applied. Always zero outside the simulator and tests.
+    /// the batch is applied. The same delay separates executing a batch on the leader from proposing it. Always zero
+    /// outside the simulator and tests.
     fn simulated_apply_delay(&self) -> Duration {
         Duration::ZERO
     }
@@ -111,13 +115,11 @@ pub enum Runner {
 pub struct HostMachine {
     /// An identifier that changes with every reboot.
     pub boot_id: String,
-    /// Memory available to the process, in bytes.
-    pub memory_bytes: u64,
 }
 
 /// Opens the log directory inside the data directory `dir` on the real file system, creating it if necessary.
 pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn log::LogDisk>, Error> {
-    match log::FsDisk::new(dir.join("log")) {
+    match log::FsDisk::new(dir.join(LOG_DIR)) {
         Ok(disk) => Ok(Arc::new(disk)),
         Err(source) => Err(Error::Io {
             what: format!("could not create data directory {}", dir.display()),

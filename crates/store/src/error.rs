@@ -91,33 +91,21 @@ pub enum Error {
         /// Maximum request size, in bytes.
         limit: usize,
     },
-    /// The entry cannot be skipped.
-    #[error("entry {index} {what}: only a committed entry that is still waiting or running can be skipped")]
-    Unskippable {
-        /// Index of the entry.
-        index: u64,
-        /// Why the entry cannot be skipped. The error message inserts this text after `entry <index>`.
-        what: &'static str,
-    },
-    /// Skipping the entry is unsafe because it may already have taken effect.
+    /// The write exceeded its timeout on the leader and was discarded. The message matches rqlite's.
+    #[error("execute timeout")]
+    WriteTimeout,
+    /// The write was canceled before it was proposed.
+    #[error("write canceled; it had no effect")]
+    WriteCanceled,
+    /// The write ran out of memory or disk space on the leader and was discarded.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
+    WriteTooExpensive(String),
+    /// The leader does not execute the write, because the same write has recently crashed two processes.
     #[error(
-        "entry {index} may already have taken effect and been acknowledged to its client: {}; let it finish, or \
-         force the skip with /quorlite/skip?index={index}&force",
-        voters.join(", ")
+        "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
+         statement, and report the crash"
     )]
-    UnsafeSkip {
-        /// Index of the entry.
-        index: u64,
-        /// The voters that have applied the entry or are unreachable, each described by its name and the reason, e.g.
-        /// `c has applied it`.
-        voters: Vec<String>,
-    },
-    /// A retry was requested for an entry that is not blocked.
-    #[error("entry {index} is not blocked on this node; see store.raft.apply_wait_reason in /status")]
-    EntryNotBlocked {
-        /// Index of the entry.
-        index: u64,
-    },
+    WriteCrashes,
     /// The transaction read data that another client changed before the transaction's first write. The transaction is
     /// rolled back.
     #[error(
@@ -167,6 +155,14 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns whether the leader discarded the write instead of proposing it, because of the write itself.
+    pub fn is_discarded_write(&self) -> bool {
+        matches!(
+            self,
+            Self::WriteTimeout | Self::WriteCanceled | Self::WriteTooExpensive(_) | Self::WriteCrashes
+        )
+    }
+
     /// Returns what is known about the outcome of a write that failed with this error.
     pub fn outcome(&self) -> WriteOutcome {
         match self {
@@ -194,9 +190,10 @@ impl Error {
             | Self::AlreadyLeader
             | Self::NoPeer
             | Self::TooLarge { .. }
-            | Self::Unskippable { .. }
-            | Self::UnsafeSkip { .. }
-            | Self::EntryNotBlocked { .. }
+            | Self::WriteTimeout
+| Self::WriteCanceled
+| Self::WriteTooExpensive(_)
+| Self::WriteCrashes
             | Self::TransactionConflict
             | Self::TransactionAborted(_)
             | Self::TransactionBusy

@@ -44,6 +44,7 @@ use tracing::{debug, error, info, warn};
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
 use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
+use crate::environment::crash_guard::RequestCrash;
 use crate::error::{Error, error_chain};
 use crate::member::NodeId;
 
@@ -144,13 +145,10 @@ pub(crate) struct HealthReport {
     pub delivered: u64,
     /// True if the node needs row changes to be captured, and therefore wants the cluster to enable change capture.
     pub wants_changes: bool,
-    /// The last term in which the node may have been the leader before its current process started, or `u64::MAX` while
-    /// clients are waiting for writes that the node proposed.
-    ///
-    /// The node may have acknowledged a write of this term or an earlier term to a client, even if the node's applied
-    /// index is lower than the write's index. The leader checks this field before it skips an entry, to avoid
-    /// discarding an acknowledged write.
-    pub last_leader_term: u64,
+    /// The memory that the node allows for applying one entry, in bytes.
+    pub entry_memory_max: i64,
+    /// The requests that have recently crashed a leader, as far as the node knows.
+    pub request_crashes: Vec<RequestCrash>,
 }
 
 impl ReplicaHealth {
@@ -191,7 +189,8 @@ impl ReplicaHealth {
             blocked_index: None,
             delivered: 0,
             wants_changes: false,
-            last_leader_term: 0,
+            entry_memory_max: i64::MAX,
+ request_crashes: Vec::new(),
         }
     }
 

@@ -25,7 +25,6 @@ pub mod metrics;
 pub mod node;
 mod raft;
 pub mod recovery;
-mod shape;
 pub mod supervisor;
 
 pub use crate::error::Error;

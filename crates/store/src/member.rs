@@ -68,19 +68,6 @@ pub enum RemovalPolicy {
     Force,
 }
 
-/// Which safety checks to run before skipping a log entry, given that the entry may already have taken effect on some
-/// node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SkipCheck {
-    /// Rejects the skip if any voter has applied the entry or is unreachable.
-    CheckVoters,
-    /// Like `CheckVoters`, but also rejects the skip if a former leader may have acknowledged the write to its client,
-    /// or may still acknowledge it.
-    Unacknowledged,
-    /// Skips the entry without any check, even though the write may have been acknowledged to its client.
-    Force,
-}
-
 /// The result of a join request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddMemberOutcome {

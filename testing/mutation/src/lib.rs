@@ -77,6 +77,13 @@ pub enum Mutation {
     NoResultComparison,
     /// Row changes of rolled-back statements remain in the change feed (invariant D4).
     KeepRolledBackChanges,
+    /// The leader commits a batch in SQLite before Raft has committed its entries (invariant D1).
+    CommitBeforeQuorum,
+    /// The leader keeps the effects of a batch that it executed although Raft commits other entries, e.g. after a loss
+    /// of leadership (invariant D3).
+    KeepOpenTransaction,
+    /// The leader proposes writes without executing them first, so they have no timeout (invariant D13).
+    ProposeWithoutExecuting,
 }
 
 /// The `--mutate` name of each mutation.
@@ -106,6 +113,9 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("own-extensions", Mutation::OwnExtensions),
     ("no-result-comparison", Mutation::NoResultComparison),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
+    ("commit-before-quorum", Mutation::CommitBeforeQuorum),
+    ("keep-open-transaction", Mutation::KeepOpenTransaction),
+    ("propose-without-executing", Mutation::ProposeWithoutExecuting),
 ];
 
 /// The mutation that is active in this process.

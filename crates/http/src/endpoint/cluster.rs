@@ -15,7 +15,7 @@ use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use service::node::ClusterMember;
-use service::operation::{self, Operation, SkipRequest, StepDownRequest, VerifyRequest};
+use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
 use service::route::PeerError;
 use service::{Error, FailureKind, Permission, Service, duration};
 
@@ -40,8 +40,6 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/reap", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_reap(request))),
     json_route("/quorlite/queries", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_queries(request))),
     json_route("/quorlite/hash", Exactly, GET, Permission::Status, |request| Box::pin(handle_hash(request))),
-    json_route("/quorlite/skip", Exactly, POST, Permission::Load, |request| Box::pin(handle_skip(request))),
-    json_route("/quorlite/retry", Exactly, POST, Permission::Load, |request| Box::pin(handle_retry(request))),
     json_route("/quorlite/verify", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_verify(request))),
     json_route("/quorlite/resync", Exactly, POST, Permission::Load, |request| Box::pin(handle_resync(request))),
     json_route("/quorlite/settings", Exactly, GET_POST, Permission::Load, |request| Box::pin(handle_settings(request))),
@@ -395,15 +393,6 @@ fn readiness_response(status: StatusCode, lines: &[String]) -> ApiResponse {
 /// files, so there are none to delete.
 const NOTHING_REAPED_RESPONSE: &str = "{\"snapshots_reaped\":0,\"wals_checkpointed\":0}\n";
 
-const SKIP_MISSING_INDEX_MESSAGE: &str = "missing index parameter; specify the log index of the entry to skip, which /status reports as \
-     store.raft.applying_index";
-const RETRY_MISSING_INDEX_MESSAGE: &str =
-    "missing index parameter; specify the log index of the entry to retry, which /readyz reports";
-const RETRY_NOTICE: &str = "this node is retrying the entry; if the process crashes again, the entry will be blocked again after the \
-     restart, and then retried once a day";
-const SKIP_NOTICE: &str = "the entry was skipped and has no effect; a client that is still waiting for the write receives an error, while \
-     clients that timed out or used an idempotency key received an unknown outcome; any node that applied the entry \
-     before it received the skip will be quarantined and resynced";
 const VERIFY_NOTICE: &str = "each node hashes and checks its database at this log index while writes continue, and reports the result under \
      store.divergence in /status; a node that differs from the majority is quarantined and resynced";
 const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests until it has resynced from another node; see store.divergence \
@@ -443,33 +432,6 @@ async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
     json.string(format!("{:016x}", content.hash));
     json.end_object();
     ApiResponse::json(json.out)
-}
-
-/// Makes the cluster skip a log entry that cannot be applied and therefore blocks all later entries.
-async fn handle_skip(request: &mut ApiRequest) -> ApiResponse {
-    let Some(index) = request.params.index() else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, SKIP_MISSING_INDEX_MESSAGE);
-    };
-    let force = request.params.has_flag("force");
-    let skip = Operation::Skip(SkipRequest { index, force });
-    respond_from_leader(
-        request,
-        skip,
-        |reply| json!({ "skipped": index, "skip_index": reply.index, "message": SKIP_NOTICE }),
-    )
-    .await
-}
-
-/// Makes this node retry a blocked entry, i.e. a log entry that the node has stopped applying because an earlier
-/// attempt crashed the process. The request is never forwarded to the leader.
-async fn handle_retry(request: &mut ApiRequest) -> ApiResponse {
-    let Some(index) = request.params.index() else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, RETRY_MISSING_INDEX_MESSAGE);
-    };
-    match request.service().retry_blocked_entry(&request.caller, index) {
-        Ok(()) => json_response(&json!({ "retried": index, "message": RETRY_NOTICE })),
-        Err(error) => response::operation_error(request, "", &error),
-    }
 }
 
 /// Makes all nodes hash and check their databases at the same index, and compare the results.
@@ -512,7 +474,7 @@ async fn handle_resync(request: &mut ApiRequest) -> ApiResponse {
     }
 }
 
-/// Lists the reads running on this node (GET), or cancels one (DELETE).
+/// Lists the reads and writes in progress on this node (GET), or cancels one (DELETE).
 async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     if request.method == Method::DELETE {
         return cancel_query(request);
@@ -521,16 +483,26 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     json.begin_object();
     json.key("queries");
     json.begin_array();
-    for query in request.service().reads().queries.all() {
+    let reads = request.service().reads().queries.all().into_iter();
+    let reads = reads.map(|read| (read.id, "read", read.sql(), read.started_at.elapsed(), read.client));
+    let writes = request.service().active_writes().into_iter().map(|write| {
+        let kind = if write.is_running { "write" } else { "waiting_write" };
+        (write.id, kind, write.sql, write.age, write.client)
+    });
+    let mut queries: Vec<_> = reads.chain(writes).collect();
+    queries.sort_by_key(|(id, ..)| *id);
+    for (id, kind, sql, age, client) in queries {
         json.begin_object();
         json.key("id");
-        json.integer(query.id);
+        json.integer(id);
+        json.key("kind");
+        json.string(kind);
         json.key("sql");
-        json.string(query.sql());
+        json.string(sql);
         json.key("age");
-        json.value(|out| writer::push_float(out, writer::to_seconds(query.started_at.elapsed())));
+        json.value(|out| writer::push_float(out, writer::to_seconds(age)));
         json.key("client");
-        match query.client {
+        match client {
             Some(client) => json.string(client.to_string()),
             None => json.null(),
         }
@@ -545,7 +517,7 @@ fn cancel_query(request: &ApiRequest) -> ApiResponse {
     let Some(id) = request.params.text("id").and_then(|id| id.parse().ok()) else {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, "id is not a valid integer");
     };
-    if request.service().reads().queries.cancel(id) {
+    if request.service().cancel_query(id) {
         ApiResponse::empty(StatusCode::OK)
     } else {
         ApiResponse::failure(StatusCode::NOT_FOUND, format!("query {id} is not running on this node"))

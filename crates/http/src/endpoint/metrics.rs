@@ -284,6 +284,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
         ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
         ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
+        ("quorlite_mispredicted_batches_total", Counter, "Total number of write batches that this node executed as the leader and had to roll back because the log differed.", status.mispredicted_batches),
         ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
         ("quorlite_raft_purged_index", Gauge, "Index of the last purged log entry.", status.purged),
         ("quorlite_log_bytes", Gauge, "Size of the Raft log on disk in bytes.", status.log_bytes),

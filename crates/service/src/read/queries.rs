@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -26,8 +26,6 @@ const PLAN_LINES_MAX: usize = 64;
 #[derive(Debug)]
 pub struct QueryRegistry {
     running: Mutex<HashMap<u64, Arc<RunningQuery>>>,
-    /// The most recently assigned query ID.
-    last_id: AtomicU64,
     /// Maximum number of registered reads.
     count_max: usize,
 }
@@ -37,7 +35,6 @@ impl QueryRegistry {
     pub fn new(count_max: usize) -> Self {
         Self {
             running: Mutex::default(),
-            last_id: AtomicU64::new(0),
             count_max,
         }
     }
@@ -45,11 +42,11 @@ impl QueryRegistry {
     /// Registers a read that can be stopped with `cancel`. Returns `None` if the registry is full.
     pub(crate) fn register(
         self: &Arc<Self>,
+        id: u64,
         statements: Vec<Statement>,
         caller: &Caller,
         cancel: QueryCancelToken,
     ) -> Option<QueryRegistration> {
-        let id = self.last_id.fetch_add(1, Ordering::Relaxed) + 1;
         let mut running = self.lock();
         if running.len() >= self.count_max {
             return None;
@@ -100,7 +97,7 @@ impl QueryRegistry {
 /// A registered read.
 #[derive(Debug)]
 pub struct RunningQuery {
-    /// Query ID, starting at 1.
+    /// Query ID, from [`Node::next_query_id`].
     pub id: u64,
     /// The read's statements.
     pub statements: Vec<Statement>,

@@ -113,20 +113,9 @@ unsafe extern "C" fn on_update(
     }
 }
 
-/// Enables or disables counting of the text and BLOB bytes that a statement adds to and removes from rows. The net
-/// amount is charged against the limit on how many bytes a write may add.
-///
-/// Enable counting only while a statement runs, and not while it is being prepared, because SQLite prepares statements
-/// differently when a preupdate hook is installed.
-pub(crate) fn set_byte_counting(connection: &Connection, context: &WriterContext, is_on: bool) {
-    context.counts_bytes.store(is_on, Relaxed);
-    install_preupdate_hook(connection, context);
-}
-
-/// Installs the preupdate hook if `context` counts bytes or captures changes, and removes it otherwise.
+/// Installs the preupdate hook if `context` captures changes, and removes it otherwise.
 pub(crate) fn install_preupdate_hook(connection: &Connection, context: &WriterContext) {
-    let is_needed = context.counts_bytes.load(Relaxed) || context.row_changes.is_enabled();
-    let hook = is_needed.then_some(on_preupdate as PreupdateHook);
+    let hook = context.row_changes.is_enabled().then_some(on_preupdate as PreupdateHook);
     let data = ptr::from_ref(context).cast_mut().cast::<c_void>();
     // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
     // references to the context.
@@ -153,20 +142,6 @@ unsafe extern "C" fn on_preupdate(
     // and both names are NUL-terminated.
     unsafe {
         let context = &*data.cast::<WriterContext>();
-        // SQLite copies row values for this hook, and not every replica installs the hook. The copies must therefore
-        // not count toward the statement's limit on large values, or the statement could fail on some replicas only
-        // (invariant D3).
-        limits::without_value_tracking(|| {
-            if context.counts_bytes.load(Relaxed) {
-                let added = match operation {
-                    ffi::SQLITE_INSERT => row_bytes(db, ffi::sqlite3_preupdate_new),
-                    ffi::SQLITE_DELETE => -row_bytes(db, ffi::sqlite3_preupdate_old),
-                    _ => row_bytes(db, ffi::sqlite3_preupdate_new) - row_bytes(db, ffi::sqlite3_preupdate_old),
-                };
-                if context.budget.charge_bytes(added) {
-                    ffi::sqlite3_interrupt(db);
-                }
-            }
             // Two kinds of row change are not captured. With foreign keys enabled, DROP TABLE first deletes the table's
             // rows, but the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec
             // uses in its shadow tables, are skipped because SQLite reports them as a DELETE.
@@ -178,7 +153,6 @@ unsafe extern "C" fn on_preupdate(
             if is_captured && changes::is_captured_table(table) {
                 capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
             }
-        });
     }
 }
 
@@ -264,26 +238,6 @@ unsafe fn borrow_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
     }
 }
 
-/// Returns the total size of the text and BLOB values in the row being changed.
-///
-/// # Safety
-///
-/// Must be called inside a preupdate hook of `db`, with an accessor that is valid for the operation.
-unsafe fn row_bytes(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> i64 {
-    let mut bytes = 0;
-    // SAFETY: guaranteed by the caller. Only the type and length of each value are read.
-    unsafe {
-        for column in 0..ffi::sqlite3_preupdate_count(db) {
-            let mut value = ptr::null_mut();
-            let has_value = values(db, column, &raw mut value) == ffi::SQLITE_OK && !value.is_null();
-            if has_value && matches!(ffi::sqlite3_value_type(value), ffi::SQLITE_TEXT | ffi::SQLITE_BLOB) {
-                bytes += i64::from(ffi::sqlite3_value_bytes(value));
-            }
-        }
-    }
-    bytes
-}
-
 /// Sets the result of `last_insert_rowid()`.
 pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     // SAFETY: the handle is alive.
@@ -303,15 +257,25 @@ pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
 
 /// Returns the memory used by the connection's parsed schema and planner statistics. Traverses the whole schema.
 pub(crate) fn schema_bytes(connection: &Connection) -> usize {
-    read_memory_counter(connection, ffi::SQLITE_DBSTATUS_SCHEMA_USED)
+    read_counter(connection, ffi::SQLITE_DBSTATUS_SCHEMA_USED, 0)
 }
 
 /// Returns [`schema_bytes`] plus the memory used by all prepared statements.
 pub(crate) fn retained_bytes(connection: &Connection) -> usize {
-    schema_bytes(connection) + read_memory_counter(connection, ffi::SQLITE_DBSTATUS_STMT_USED)
+    schema_bytes(connection) + read_counter(connection, ffi::SQLITE_DBSTATUS_STMT_USED, 0)
 }
 
-fn read_memory_counter(connection: &Connection, status_counter: c_int) -> usize {
+/// Returns whether SQLite has written dirty pages to the WAL before a commit since [`reset_spill_count`].
+pub(crate) fn has_spilled(connection: &Connection) -> bool {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 0) > 0
+}
+
+/// See [`has_spilled`].
+pub(crate) fn reset_spill_count(connection: &Connection) {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 1);
+}
+
+fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_int) -> usize {
     let (mut current, mut highest) = (0, 0);
     // SAFETY: the handle is alive and both out pointers are valid.
     unsafe {
@@ -320,7 +284,7 @@ fn read_memory_counter(connection: &Connection, status_counter: c_int) -> usize 
             status_counter,
             &raw mut current,
             &raw mut highest,
-            0,
+            reset_flag,
         )
     };
     usize::try_from(current).unwrap_or(usize::MAX / 4)
@@ -434,7 +398,7 @@ unsafe extern "C" fn tracked_reallocate(old: *mut c_void, bytes: c_int) -> *mut 
     // SAFETY: the arguments are forwarded unchanged from SQLite, and the size is read before `old` is reallocated.
     let (old_length, memory) = unsafe { ((original.size)(old) as usize, (original.reallocate)(old, bytes)) };
     if !memory.is_null() {
-        limits::record_free(old as usize, old_length);
+        limits::record_free(old_length);
     }
     record_allocation(memory, length);
     memory
@@ -446,7 +410,7 @@ unsafe extern "C" fn tracked_free(memory: *mut c_void) {
     };
     // SAFETY: the argument is forwarded unchanged from SQLite, which never passes null.
     unsafe {
-        limits::record_free(memory as usize, (original.size)(memory) as usize);
+        limits::record_free((original.size)(memory) as usize);
         (original.free)(memory);
     }
 }
@@ -455,9 +419,9 @@ unsafe extern "C" fn tracked_free(memory: *mut c_void) {
 /// that were charged for it are released, and the failure is recorded on this thread.
 fn record_allocation(memory: *mut c_void, bytes: usize) {
     if !memory.is_null() {
-        return limits::record_allocation(memory as usize, bytes);
+        return;
     }
-    limits::record_free(0, bytes);
+    limits::record_free(bytes);
     if bytes > 0 {
         disk::record_failure(LocalFailure {
             operation: "allocate",

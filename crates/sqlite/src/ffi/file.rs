@@ -29,7 +29,6 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::ffi::vfs::{TemporaryName, VfsDirectory};
 use crate::wal::{self, WalFloor};
-use crate::write::budget;
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
 pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
@@ -346,12 +345,6 @@ unsafe extern "C" fn write(
             }
         }
         let code = match state.injected_fault_action(|injector, path| injector.on_write(path, offset as u64, data)) {
-            FaultAction::Proceed if state.is_wal && !budget::charge_wal_write(data.len() as u64) => {
-                // The statement has written half of its byte limit to the WAL. Abort it with `SQLITE_FULL`, so that the
-                // writer reruns it with exact byte counting (see `WriteBudget`). The disk is not actually full, so no
-                // failure is recorded.
-                return ffi::SQLITE_FULL;
-            }
             FaultAction::Proceed if !state.try_grow(offset as u64 + data.len() as u64) => ffi::SQLITE_FULL,
             FaultAction::Proceed => call!(file, xWrite, ffi::SQLITE_IOERR_WRITE, buffer, length, offset),
             FaultAction::Pretend => ffi::SQLITE_OK,

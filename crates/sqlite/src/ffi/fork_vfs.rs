@@ -72,9 +72,6 @@ struct PrivateWal {
     /// Holds the data beyond the first [`WAL_MEMORY_BYTES_MAX`] bytes.
     file: Option<TemporaryFile>,
     bytes: u64,
-    bytes_max: u64,
-    /// Whether a write was rejected because of `bytes_max`.
-    is_full: bool,
 }
 
 static DATABASE_METHODS: sqlite3_io_methods = sqlite3_io_methods {
@@ -169,30 +166,22 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
     }
 }
 
-/// Makes `snapshot` the database file of the fork `connection`, clears the fork's WAL, and limits the WAL to
-/// `wal_bytes_max` bytes. If `snapshot` is `None`, the fork releases its current snapshot. The connection must not be
+/// Makes `snapshot` the database file of the fork `connection` and clears the fork's WAL.
+/// If `snapshot` is `None`, the fork releases its current snapshot. The connection must not be
 /// in a transaction. Returns false if the connection is not a fork.
 pub(crate) fn attach_snapshot(
     connection: &Connection,
     snapshot: Option<Arc<ForkSnapshot>>,
-    wal_bytes_max: u64,
 ) -> bool {
     with_state(connection, |state| {
         // Invalidating the index header makes SQLite reread the WAL and the database.
         if let Some(region) = state.index.borrow_mut().first_mut() {
             region.fill(0);
         }
-        let mut wal = state.wal.borrow_mut();
-        wal.clear();
-        wal.bytes_max = wal_bytes_max;
+        state.wal.borrow_mut().clear();
         *state.snapshot.borrow_mut() = snapshot;
     })
     .is_some()
-}
-
-/// Returns whether the fork `connection` has hit its WAL size limit.
-pub(crate) fn is_wal_full(connection: &Connection) -> bool {
-    with_state(connection, |state| state.wal.borrow().is_full).unwrap_or(false)
 }
 
 /// Calls `work` with the state of the fork `connection`. Returns `None` if the connection is not a fork.
@@ -429,10 +418,6 @@ unsafe extern "C" fn write_wal(
     // SAFETY: `file` is open, `buffer` has `length` readable bytes.
     let (state, data) = unsafe { (state(file), slice::from_raw_parts(buffer.cast::<u8>(), length as usize)) };
     let mut wal = state.wal.borrow_mut();
-    if offset as u64 + data.len() as u64 > wal.bytes_max {
-        wal.is_full = true;
-        return ffi::SQLITE_FULL;
-    }
     match wal.write(offset as u64, data) {
         Ok(()) => ffi::SQLITE_OK,
         Err(error) => wal.record_failure("write", &error, ffi::SQLITE_IOERR_WRITE),
@@ -463,8 +448,6 @@ impl ForkFileState {
                 memory: Vec::new(),
                 file: None,
                 bytes: 0,
-                bytes_max: 0,
-                is_full: false,
             }),
         }
     }
@@ -476,7 +459,6 @@ impl PrivateWal {
         self.memory = Vec::new();
         self.file = None;
         self.bytes = 0;
-        self.is_full = false;
     }
 
     /// Reads at `offset`, and returns the number of bytes read.

@@ -38,7 +38,7 @@ const FUNCTION_FLAGS: c_int = ffi::SQLITE_UTF8 | ffi::SQLITE_INNOCUOUS;
 ///
 /// Their results are byte-for-byte identical to those of SQLite's built-in versions, which readers still use. The
 /// built-in versions take quadratic time in the worst case. They spend all of that time in a single VM step, so the
-/// write budget cannot stop them.
+/// timeout cannot stop them.
 static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, instr), (c"replace", 3, replace)];
 
 /// Installs the writer's versions of `random()`, `randomblob()`, `changes()` and `total_changes()`, which use the state

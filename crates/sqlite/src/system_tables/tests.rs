@@ -21,7 +21,6 @@ fn fixture_state() -> ReplicaState {
         membership_at: Some(Position { term: 2, index: 4 }),
         membership: b"members".as_slice().into(),
         settings: b"\x08\x01".as_slice().into(),
-        skips: vec![8, u64::MAX],
     }
 }
 

@@ -193,7 +193,6 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     // `changes()`, so only the statement's own writes set the `DML` flag.
     match (request.accessor, &request.action) {
         (None, _) => context.add_flags(StatementFlags::DML),
-        (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::TRIGGER_DELETES),
         (Some(_), _) => {}
     }
     Ok(())

@@ -22,14 +22,11 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
-use std::time::Duration;
 
 use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use command::rows::CellRef;
 use command::{Position, entry, fault, sql};
-use parking_lot::Mutex;
-use rusqlite::{Connection, InterruptHandle};
+use rusqlite::Connection;
 
 use crate::disk;
 use crate::error::Error;
@@ -41,10 +38,10 @@ use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
 use crate::write::authorizer::{self, EnabledSettings, Setting};
-use crate::write::budget::STEPS_PER_TICK;
 use crate::write::changes::EncodedGroup;
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
+use crate::write::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::write::script::{ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
@@ -106,10 +103,6 @@ impl DatabaseWriter {
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
             .map_err(Error::sqlite("read the page size"))?;
         let context = Arc::new(WriterContext::new(options));
-        context
-            .budget
-            .set_large_value_limit(page_bytes as u64, options.limits.large_value_bytes_max);
-        context.budget.set_time_limit(options.limits.entry_time_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
@@ -152,7 +145,7 @@ impl DatabaseWriter {
 
     /// Returns a handle that can interrupt the running statement from any thread.
     pub fn interrupt_handle(&self) -> Interrupt {
-        self.context.budget.interrupt.clone()
+        self.context.interrupt.clone()
     }
 
     /// Returns the `sqlite_quorlite` row, including uncommitted changes.
@@ -225,12 +218,51 @@ impl DatabaseWriter {
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
+        connection::reset_spill_count(self.cached_connection.connection());
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         let engine = self.engine();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         engine.apply_settings(self.settings)?;
         engine.run_internal("BEGIN IMMEDIATE")
+    }
+
+    /// Sets the memory that each subsequent write may use, in bytes.
+    pub fn set_memory_limit(&mut self, bytes_max: i64) {
+        self.limits.entry_memory_max = bytes_max;
+    }
+
+    /// Returns whether the current transaction has outgrown the page cache and written pages to the WAL.
+    pub fn is_large_transaction(&self) -> bool {
+        connection::has_spilled(self.cached_connection.connection())
+    }
+
+    /// Writes the remaining pages of a large transaction to the WAL, so that a full disk shows up now and not at
+    /// commit. A small transaction fits in the space that [`disk::reserve_free_space`] keeps free.
+    pub fn flush_large_transaction(&self) -> Result<(), Error> {
+        if !self.is_large_transaction() {
+            return Ok(());
+        }
+        self.engine().with_internal("write to the WAL", |cached_connection| {
+            Ok(cached_connection.connection().cache_flush()?)
+        })
+    }
+
+    /// Prepares to commit or roll back a transaction after this thread has done other work.
+    pub fn resume(&self) {
+        disk::clear_failure();
+        disk::begin_transaction();
+    }
+
+    /// Returns the size of the database without its free pages, in bytes.
+    pub fn used_bytes(&self) -> Result<u64, Error> {
+        disk::clear_failure();
+        let pages = self.engine().with_internal("measure the database", |cached_connection| {
+            let connection = cached_connection.connection();
+            let count = |name| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
+            Ok(count("page_count")? - count("freelist_count")?)
+        })?;
+        Ok(pages.unsigned_abs() * self.page_bytes)
     }
 
     /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -278,7 +310,8 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
-        let outcome = ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
         engine.apply_settings(self.settings)?;
         outcome
     }
@@ -547,89 +580,6 @@ pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Write
         .map_err(Error::sqlite("set the authorizer"))?;
     let shared = Arc::clone(context);
     connection
-        .progress_handler(STEPS_PER_TICK, Some(move || shared.budget.charge_tick()))
+        .progress_handler(STEPS_PER_POLL, Some(move || shared.interrupt.on_progress()))
         .map_err(Error::sqlite("set the progress handler"))
-}
-
-/// A handle that interrupts a writer's running statement, either on request from another thread or after a given number
-/// of progress handler calls. The handle is cheap to clone.
-///
-/// The caller must roll back the interrupted entry, because the point of interruption differs between replicas.
-///
-/// Only user statements are interrupted, because a failure of an internal statement would stop the node.
-#[derive(Clone, Default)]
-pub struct Interrupt {
-    state: Arc<InterruptState>,
-}
-
-#[derive(Default)]
-struct InterruptState {
-    is_requested: AtomicBool,
-    /// Number of [`Interrupt::poll`] calls until `is_requested` is set, or 0 if disabled.
-    polls_left: AtomicU32,
-    /// [`Interrupt::entry_time_max`] in microseconds, or 0 for no limit.
-    entry_us_max: AtomicU64,
-    /// The interrupt handle of the writer's connection. Present only while a user statement is running.
-    running_connection: Mutex<Option<InterruptHandle>>,
-}
-
-impl Interrupt {
-    /// Interrupts the running statement, and every later statement until [`Self::clear`] is called.
-    pub fn request(&self) {
-        self.state.is_requested.store(true, Relaxed);
-        if let Some(handle) = &*self.state.running_connection.lock() {
-            handle.interrupt();
-        }
-    }
-
-    /// Clears the interrupt request, so that statements can run again.
-    pub fn clear(&self) {
-        self.state.is_requested.store(false, Relaxed);
-    }
-
-    /// Returns whether an interrupt is pending.
-    pub fn is_requested(&self) -> bool {
-        self.state.is_requested.load(Relaxed)
-    }
-
-    /// Requests an interrupt after `polls` more calls to [`Self::poll`]. Passing 0 cancels the countdown.
-    pub fn request_after(&self, polls: u32) {
-        self.state.polls_left.store(polls, Relaxed);
-    }
-
-    /// Advances the countdown of [`Self::request_after`] and returns whether an interrupt is pending.
-    ///
-    /// The progress handler calls this method periodically. `sqlite3_interrupt` alone is not enough, because SQLite
-    /// ignores an interrupt that arrives just before a statement's first step.
-    pub fn poll(&self) -> bool {
-        match self.state.polls_left.load(Relaxed) {
-            0 => {}
-            1 => self.state.is_requested.store(true, Relaxed),
-            left => self.state.polls_left.store(left - 1, Relaxed),
-        }
-        self.is_requested()
-    }
-
-    /// Returns how long the current entry may run before the leader skips it. Returns `None` if no user statement is
-    /// running, or if the running statement has no time limit, e.g. CREATE INDEX or a statement in an SQL dump.
-    pub fn entry_time_max(&self) -> Option<Duration> {
-        let us = self.state.entry_us_max.load(Relaxed);
-        (us > 0).then(|| Duration::from_micros(us))
-    }
-
-    /// Sets [`Self::entry_time_max`] in microseconds. 0 means no limit.
-    pub(crate) fn set_entry_us_max(&self, us: u64) {
-        self.state.entry_us_max.store(us, Relaxed);
-    }
-
-    /// Allows [`Self::request`] to interrupt `connection`, which is about to run a user statement.
-    pub(crate) fn attach(&self, connection: &Connection) {
-        *self.state.running_connection.lock() = Some(connection.get_interrupt_handle());
-    }
-
-    /// Detaches the connection from this handle. The connection receives no further interrupts once this method has
-    /// returned.
-    pub(crate) fn detach(&self) {
-        *self.state.running_connection.lock() = None;
-    }
 }

@@ -648,8 +648,7 @@ impl Applier {
     pub(super) fn collect_changes(&mut self, next: u64) {
         let Some(open) = &self.open else { return };
         let Some(changes) = &mut self.changes else {
-            // There is no change log during point-in-time recovery, so discard the changes. Capture itself stays
-            // enabled, because writes must take the same number of VM steps as they did in the cluster.
+            // There is no change log during point-in-time recovery, so discard the changes.
             open.writer.take_changes(next, |_| Ok(())).ok();
             return;
         };
@@ -698,6 +697,7 @@ impl Applier {
     /// changes would not expire on an idle node.
     pub(crate) fn rotate_change_log_if_old(&mut self, now_us: i64) {
         if let Some(changes) = &mut self.changes
+            && self.open_batch.is_none()
             && let Some(last) = changes.log.segment_to_rotate(now_us)
             && let Err(error) = changes.begin_segment(Some(last), last.through, now_us)
         {

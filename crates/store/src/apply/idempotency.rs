@@ -190,16 +190,15 @@ impl IdempotencyKeys {
         self.known = self.known_pending.take().unwrap_or(self.known);
     }
 
-    /// Restores the in-memory state after a rollback.
-    pub(super) fn on_rollback(&mut self) {
+    /// Restores the in-memory state after a rollback to log index `applied`.
+    pub(super) fn on_rollback(&mut self, applied: u64) {
         for (key, window) in std::mem::take(&mut self.undo_log) {
             match window {
                 Some(window) => self.windows.insert(key, window),
                 None => self.windows.remove(&key),
             };
         }
-        // The cached replies do not have to be removed. A cached reply is used only if its key's bit is set in a
-        // window, and the rolled-back entries will be reapplied.
+        while self.replies.pop_back_if(|(_, reply)| reply.index > applied).is_some() {}
         self.known_pending = None;
     }
 

@@ -17,8 +17,6 @@
 //! * The valid part of a staging file depends only on the log (invariant D3). The node that proposes a load has checked
 //!   the file's integrity.
 //! * A staging file is deleted only after the entry that made it obsolete is durable.
-//! * A file replaces the database only if no skip has been requested for its `Load` entry. The same check precedes
-//!   every ordinary commit.
 
 use std::fs::File;
 use std::io::Read;
@@ -29,7 +27,7 @@ use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use command::fault;
 use command::request::WriteReply;
 use sqlite::transfer::load::{self, LoadFiles, StoredLoad};
-use sqlite::{Error, Generation, PendingGeneration, RetryState, SavepointPolicy, ScriptOutcome, clock};
+use sqlite::{Error, Generation, PendingGeneration, ScriptOutcome, clock};
 
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
 use crate::apply::idempotency::KeyLookup;
@@ -78,14 +76,12 @@ pub struct GenerationSwitch {
     pub previous: Generation,
 }
 
-/// The outcome of replacing the database with a load's file.
-enum SwapOutcome {
-    Done(WriteReply),
-    /// The file cannot replace the database. A SQLite transaction is open, in which the caller must record the
-    /// rejection.
-    Rejected(WriteReply),
-    /// The load's entry must be skipped.
-    NeedsSkip,
+/// The outcome of the final entry of a load.
+pub(super) enum LoadOutcome {
+    /// The load's file has replaced the database, and no transaction is open.
+    Replaced(WriteReply),
+    /// The reply is valid once the open transaction commits.
+    InTransaction(WriteReply),
 }
 
 /// The staging files of loads, and the storage for the databases created from them.
@@ -176,7 +172,7 @@ impl Applier {
 
     /// Deletes obsolete staging files after the database has been made durable through `index`.
     pub(super) fn remove_obsolete_loads(&mut self, index: u64) -> Result<(), Error> {
-        if self.loads.as_ref().is_none_or(|loads| loads.obsolete.is_empty()) {
+        if self.loads.as_ref().is_none_or(|loads| loads.obsolete.is_empty()) || self.is_load_uncommitted() {
             return Ok(());
         }
         let known = self.database().writer.loads()?;
@@ -227,14 +223,19 @@ impl Applier {
 
     /// Applies the final entry of a load, outside any shared transaction.
     pub(super) fn apply_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
-        if self.begin_entry_and_check_skip(entry) {
-            return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
-        }
         self.begin_transaction()?;
+        match self.run_load(entry, load)? {
+            LoadOutcome::Replaced(reply) => Ok(reply),
+            LoadOutcome::InTransaction(reply) => self.commit_entry(entry, reply),
+        }
+    }
+
+    /// Runs the final entry of a load in the current transaction, which must be empty.
+    pub(super) fn run_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<LoadOutcome, Error> {
         if let KeyLookup::Resolved(reply) = self.lookup_key(entry, load.key.as_ref())? {
             self.end_load(entry.position.index, load.load_id)?;
             self.set_applied(entry);
-            return self.commit_entry(entry, reply);
+            return Ok(LoadOutcome::InTransaction(reply));
         }
         let reply = match load.form() {
             LoadFormat::Cancel => WriteReply::default(),
@@ -253,14 +254,10 @@ impl Applier {
             }
             LoadFormat::Sql => self.run_sql_dump(load)?,
             LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => match self.swap_database(entry, load)? {
-                SwapOutcome::Done(reply) => return Ok(reply),
-                SwapOutcome::Rejected(reply) => reply,
-                SwapOutcome::NeedsSkip => return self.reapply(entry),
+                replaced @ LoadOutcome::Replaced(_) => return Ok(replaced),
+                LoadOutcome::InTransaction(reply) => reply,
             },
         };
-        if self.skips.is_interrupted() {
-            return self.reapply(entry);
-        }
         let reply = with_entry_index(reply, entry);
         // An abandoned or rejected load must not advance `clock_us`, because a later restore relies on a value of 0 to
         // recognize an empty database.
@@ -270,7 +267,7 @@ impl Applier {
         self.end_load(entry.position.index, load.load_id)?;
         self.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
-        self.commit_entry(entry, reply)
+        Ok(LoadOutcome::InTransaction(reply))
     }
 
     fn run_sql_dump(&mut self, load: &LoadEntry) -> Result<WriteReply, Error> {
@@ -290,9 +287,10 @@ impl Applier {
     }
 
     /// Replaces the database with the staging file, after copying the replicated state as of this entry into the file.
-    fn swap_database(&mut self, entry: &Entry, load: &LoadEntry) -> Result<SwapOutcome, Error> {
+    /// If the file is rejected, leaves an empty transaction open.
+    fn swap_database(&mut self, entry: &Entry, load: &LoadEntry) -> Result<LoadOutcome, Error> {
         let Some(loads) = &mut self.loads else {
-            return Ok(SwapOutcome::Rejected(WriteReply::failed(
+            return Ok(LoadOutcome::InTransaction(WriteReply::failed(
                 LOAD_INCOMPLETE_MESSAGE,
                 LOAD_REJECTED_CODE,
             )));
@@ -323,12 +321,9 @@ impl Applier {
                 Err(Error::InvalidDatabase(reason)) => {
                     self.begin_transaction()?;
                     let message = Error::InvalidDatabase(reason).to_string();
-                    return Ok(SwapOutcome::Rejected(WriteReply::failed(message, LOAD_REJECTED_CODE)));
+                    return Ok(LoadOutcome::InTransaction(WriteReply::failed(message, LOAD_REJECTED_CODE)));
                 }
                 Err(error) => return Err(error),
-            }
-            if !self.seal_entries(entry.position.index) {
-                return Ok(SwapOutcome::NeedsSkip);
             }
             self.replace(|| generations.switch(pending))?;
             self.append_reset_marker(entry.position.index);
@@ -337,7 +332,7 @@ impl Applier {
             if let Some(loads) = &mut self.loads {
                 loads.staging.remove(load.load_id).map_err(Error::into_fatal)?;
             }
-            Ok(SwapOutcome::Done(reply))
+            Ok(LoadOutcome::Replaced(reply))
         })
     }
 
@@ -402,6 +397,11 @@ impl Applier {
     }
 
     fn close_database(&mut self) -> Result<Checkpoints, Error> {
+        // Closing the connection rolls back its transaction.
+        if self.open_batch.take().is_some() {
+            self.pending_hashes.clear();
+            self.rollback_changes();
+        }
         match self.open.take() {
             Some(open) => open.checkpoints.join_and_reset(),
             None => Ok(Checkpoints::new(DEFAULT_THRESHOLD_FRAMES)),
@@ -409,7 +409,7 @@ impl Applier {
     }
 
     fn open_database(&mut self, path: &Path, checkpoints: Checkpoints) -> Result<(), Error> {
-        let opened = OpenDatabase::new(path, &self.options, checkpoints, &self.skips);
+        let opened = OpenDatabase::new(path, &self.options, checkpoints);
         self.open = Some(opened.map_err(Error::into_fatal)?);
         self.publish_state();
         Ok(())

@@ -13,6 +13,8 @@
 //!                     rollback ──► reapply each entry so far in its own transaction
 //! ```
 //!
+//! On the leader, the transaction has usually been executed before Raft commits the entries; see [`open_batch`].
+//!
 //! This code is synchronous and single-threaded. The caller drives it, either on a thread or in the simulator.
 //!
 //! Invariants:
@@ -34,8 +36,8 @@ pub mod changes;
 mod checkpoint;
 pub(crate) mod idempotency;
 pub(crate) mod load;
+pub(crate) mod open_batch;
 pub(crate) mod recovery_hints;
-pub(crate) mod skip;
 pub mod state_hash;
 pub(crate) mod thread;
 pub(crate) mod transaction;
@@ -60,10 +62,9 @@ use crate::apply::changes::ChangeWriter;
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
 use crate::apply::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
 use crate::apply::load::{Loads, as_load};
+use crate::apply::open_batch::OpenBatch;
 use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::skip::{Skips, is_skippable};
 use crate::apply::state_hash::{StateHash, StateHashes};
-use crate::apply::thread::InlineApplyPolicy;
 use crate::environment::ClockMonitor;
 use crate::environment::crash_guard::CrashGuard;
 
@@ -76,8 +77,6 @@ pub use sqlite::Error;
 #[cfg(test)]
 mod tests;
 
-const ENTRY_SKIPPED_MESSAGE: &str =
-    "the log entry was skipped because it was blocking all later entries; none of its changes were applied";
 const SETTINGS_ALREADY_INITIALIZED: &str = "the cluster settings are already initialized";
 
 /// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
@@ -92,9 +91,6 @@ pub struct Applier {
     /// if the replacement or reopening fails.
     applied_before_reopen: LastApplied,
     options: DatabaseOptions,
-    /// The entries that must be skipped. A `Skip` entry usually comes later in the log than the entry that it targets,
-    /// so other components use this shared handle to notify the applier before it reaches the `Skip` entry.
-    skips: Arc<Skips>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     crash_guard: Arc<CrashGuard>,
     checkpoints_in_background: bool,
@@ -107,8 +103,8 @@ pub struct Applier {
     /// Effect hashes of the current transaction, which are published when the transaction commits.
     pending_hashes: Vec<StateHash>,
     recovery_hints: Option<RecoveryHints>,
-    /// Selects the batches that are applied inline, i.e. on the caller's thread instead of the apply thread.
-    inline_policy: InlineApplyPolicy,
+    /// The entries that the leader has executed ahead of the log, while their transaction is open.
+    open_batch: Option<OpenBatch>,
     /// Set when a batch ran out of resources and its rollback has not completed yet.
     needs_rollback: bool,
     /// State that is shared with the rest of the node. `None` until [`Self::set_published_state`] is called.
@@ -173,6 +169,11 @@ pub(crate) struct PublishedState {
     pub captures_changes: Arc<AtomicBool>,
     /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
     pub wants_changes: Arc<AtomicBool>,
+    /// The index of the committed entry that is being applied, and when its first attempt started.
+    pub applying: Arc<Mutex<Option<(u64, Instant)>>>,
+    /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
+    /// exactly those entries.
+    pub mispredicted_batches: Arc<AtomicU64>,
 }
 
 /// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
@@ -202,8 +203,6 @@ enum CommitOutcome {
     Committed,
     /// SQLite rejected the commit for a reason other than a node failure.
     Failed(String),
-    /// Nothing was committed, because the transaction executed an entry for which a skip has been requested.
-    NeedsSkip,
 }
 
 impl Applier {
@@ -213,17 +212,14 @@ impl Applier {
     ///
     /// See [`DatabaseWriter::open`].
     pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
-        let skips = Arc::<Skips>::default();
         Ok(Self {
             open: Some(OpenDatabase::new(
                 path,
                 options,
                 Checkpoints::new(DEFAULT_THRESHOLD_FRAMES),
-                &skips,
             )?),
             applied_before_reopen: LastApplied::default(),
             options: options.clone(),
-            skips,
             crash_guard: Arc::default(),
             checkpoints_in_background: false,
             loads: None,
@@ -231,7 +227,7 @@ impl Applier {
             hash_interval: state_hash::DEFAULT_HASH_INTERVAL,
             pending_hashes: Vec::new(),
             recovery_hints: None,
-            inline_policy: InlineApplyPolicy::learned(),
+            open_batch: None,
             published: None,
             changes: None,
             needs_rollback: false,
@@ -300,17 +296,13 @@ impl Applier {
 
     fn publish_state(&self) {
         if let Some(published) = &self.published {
+            *published.applying.lock() = None;
             *published.known_keys.lock() = self.known_keys();
             let enforces = self.database().writer.enforces_foreign_keys();
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
             published.captures_changes.store(captures, Ordering::Relaxed);
         }
-    }
-
-    /// Returns a shared handle through which other components can request skips.
-    pub(crate) fn skips(&self) -> Arc<Skips> {
-        self.skips.clone()
     }
 
     /// Applies `batch`, which must directly follow the last applied entry, and returns one reply per entry.
@@ -355,7 +347,8 @@ impl Applier {
         self.finish_rollback()?;
         let applied = self.apply_entries(batch, replies);
         if applied.is_err() {
-            self.crash_guard.abort_batch();
+            self.crash_guard.clear();
+            self.open_batch = None;
         }
         if applied.as_ref().is_err_and(Error::is_retryable) {
             self.rollback_for_retry()?;
@@ -368,25 +361,20 @@ impl Applier {
     }
 
     fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        let (started, mut rest) = (Instant::now(), batch);
+        self.settle_open_batch(batch, replies)?;
+        let mut rest = &batch[replies.len()..];
         let mut bytes = 0;
         while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
             let missing_extension = self.options.extensions.check_none_missing().err();
             // While an extension is missing, entries that touch user data have to wait, but other entries (such as a
             // settings change that disables the extension) can proceed. Entries are therefore checked one at a time.
             let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
-            if let Some(missing_extension) =
-                missing_extension.filter(|_| is_skippable(first) && !self.begin_entry_and_check_skip(first))
-            {
+            if let Some(missing_extension) = missing_extension.filter(|_| first.runs_client_sql()) {
                 return Err(missing_extension);
             }
             // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
-            // process. A blocked entry may still proceed if the entry is being skipped, because its statements are then
-            // not executed.
-            let admitted_count = match self.crash_guard.allowed_batch_len(first.position.index, count_max) {
-                Err(_) if is_skippable(first) && self.begin_entry_and_check_skip(first) => 1,
-                admitted => admitted?,
-            };
+            // process.
+            let admitted_count = self.crash_guard.allowed_batch_len(first.position.index, count_max)?;
             if runs_outside_transaction(first) {
                 replies.push(self.apply_outside_transaction(first)?);
                 rest = &rest[1..];
@@ -403,7 +391,6 @@ impl Applier {
                 .sum::<usize>();
             rest = &rest[applied_count..];
         }
-        self.inline_policy.record_duration(batch, started.elapsed());
         self.advance_checkpoint()
     }
 
@@ -415,7 +402,8 @@ impl Applier {
     /// Any error is fatal, because a failed fsync must never be retried (invariant D5). Running out of disk space or
     /// memory only postpones the checkpoint and is not an error.
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
-        let Some(open) = self.open.as_mut().filter(|_| !self.needs_rollback) else {
+        let is_between_transactions = !self.needs_rollback && self.open_batch.is_none();
+        let Some(open) = self.open.as_mut().filter(|_| is_between_transactions) else {
             return Ok(());
         };
         // A checkpoint makes the applied entries durable, so their row changes must be fsynced first.
@@ -490,8 +478,8 @@ impl Applier {
         if matches!(committed, CommitOutcome::Committed) {
             return Ok(entries.len());
         }
-        // Either an entry must be skipped, or something failed only at commit time (e.g. a virtual table). Commit the
-        // entries separately to find out which entry is responsible.
+        // Something failed only at commit time, e.g. a virtual table. Commit the entries separately to find out which
+        // entry is responsible.
         self.rollback()?;
         replies.truncate(replies_start);
         for entry in entries {
@@ -530,11 +518,7 @@ impl Applier {
         loop {
             self.begin_transaction()?;
             match self.apply_entry(entry, savepoint_policy, retry_state)? {
-                EntryOutcome::Applied(reply) => match self.commit()? {
-                    CommitOutcome::Committed => return Ok(reply),
-                    CommitOutcome::Failed(message) => return self.apply_as_failed(entry, message),
-                    CommitOutcome::NeedsSkip => retry_state = RetryState::default(),
-                },
+                EntryOutcome::Applied(reply) => return self.commit_entry(entry, reply),
                 EntryOutcome::Retry(next, next_state) => {
                     savepoint_policy = next;
                     retry_state = next_state;
@@ -553,7 +537,6 @@ impl Applier {
         let reply = with_entry_index(WriteReply::failed(message, ""), entry);
         match self.commit()? {
             CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::NeedsSkip => self.reapply(entry),
             CommitOutcome::Failed(message) => Err(Error::NodeFailure {
                 what: format!("commit entry {}", entry.position.index),
                 message,
@@ -566,6 +549,7 @@ impl Applier {
     /// which is harmless.
     fn apply_outside_transaction(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
         self.record_in_crash_guard(slice::from_ref(entry));
+        self.publish_applying(entry);
         if let Some(load) = as_load(entry) {
             return self.apply_load(entry, load);
         }
@@ -575,9 +559,6 @@ impl Applier {
             self.update_change_capture();
             return Ok(reply);
         };
-        if self.begin_entry_and_check_skip(entry) {
-            return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
-        }
         // The key lookup uses a transaction, which must end before the statement can run.
         self.begin_transaction()?;
         let lookup = self.lookup_key(entry, write.key.as_ref())?;
@@ -603,20 +584,18 @@ impl Applier {
     fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
         match self.commit()? {
             CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::NeedsSkip => self.reapply(entry),
             CommitOutcome::Failed(message) => self.apply_as_failed(entry, message),
         }
     }
 
-    /// Rolls back the current transaction and applies `entry` again. Used when a skip was requested while the entry was
-    /// running. Before it starts, the second attempt waits until the `Skip` entry is committed or the skip request is
-    /// abandoned.
-    fn reapply(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
-        self.rollback()?;
-        if runs_outside_transaction(entry) {
-            return self.apply_outside_transaction(entry);
+    /// Reports that `entry` is being applied, unless the entry is not committed yet.
+    fn publish_applying(&self, entry: &Entry) {
+        if let Some(published) = self.published.as_ref().filter(|_| self.open_batch.is_none()) {
+            let mut applying = published.applying.lock();
+            if applying.is_none_or(|(index, _)| index != entry.position.index) {
+                *applying = Some((entry.position.index, Instant::now()));
+            }
         }
-        self.apply_in_own_transaction(entry, SavepointPolicy::Always, RetryState::default())
     }
 
     /// Applies one entry within the current transaction.
@@ -626,17 +605,8 @@ impl Applier {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
-        let skipped = self.begin_entry_and_check_skip(entry);
+        self.publish_applying(entry);
         self.set_applied(entry);
-        if skipped {
-            self.mark_skipped(entry.position.index);
-        }
-        if skipped && is_skippable(entry) {
-            return Ok(EntryOutcome::Applied(with_entry_index(
-                WriteReply::failed(ENTRY_SKIPPED_MESSAGE, "skipped"),
-                entry,
-            )));
-        }
         let reply = match &entry.body {
             EntryBody::Blank => WriteReply::default(),
             EntryBody::Membership(bytes) => {
@@ -650,11 +620,10 @@ impl Applier {
                 Some(CommandAction::Write(write)) => {
                     return self.apply_write(entry, write, savepoint_policy, retry_state);
                 }
-                Some(CommandAction::Skip(skip)) => self.apply_skip(entry, skip.index)?,
                 Some(CommandAction::Settings(settings)) => self.apply_settings(settings)?,
                 Some(CommandAction::ChangeSettings(change)) => self.apply_settings_change(change)?,
                 Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
-                // Unreachable in normal operation: a load goes through `apply_load` unless it is skipped.
+                // Unreachable, because a load goes through `run_load`.
                 Some(CommandAction::Load(_)) => WriteReply::default(),
                 Some(CommandAction::Transaction(transaction)) => {
                     return self.apply_transaction(entry, transaction, retry_state);
@@ -677,12 +646,6 @@ impl Applier {
         }
         let writer = &mut self.database_mut().writer;
         let attempt = writer.run(write, savepoint_policy, retry_state)?;
-        // An interrupt (for a skip request, or at the step limit of an inline batch) happens only on this node.
-        // Recording the result of an interrupted write would make this replica diverge, so retry the write instead.
-        if self.skips.is_interrupted() {
-            return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
-        }
-        let writer = &mut self.database_mut().writer;
         let executed = match attempt {
             AttemptOutcome::Done(executed) => executed,
             AttemptOutcome::NeedsSavepoints => {
@@ -693,7 +656,9 @@ impl Applier {
             }
         };
         writer.state_mut().effect = executed.effect;
-        self.record_maintenance(write);
+        if self.open_batch.is_none() {
+            self.record_maintenance(write);
+        }
         let reply = with_entry_index(executed.reply, entry);
         self.store_key(entry, write.key.as_ref(), &reply)?;
         Ok(EntryOutcome::Applied(reply))
@@ -806,13 +771,8 @@ impl Applier {
         self.database_mut().writer.begin()
     }
 
-    /// Commits the current transaction. If the transaction executed an entry that must be skipped, returns
-    /// [`CommitOutcome::NeedsSkip`] without committing.
     fn commit(&mut self) -> Result<CommitOutcome, Error> {
         let through = self.database().writer.state().applied.map_or(0, |at| at.index);
-        if !self.seal_entries(through) {
-            return Ok(CommitOutcome::NeedsSkip);
-        }
         self.record_effect_hash();
         // Row changes are written to the change log before the SQLite commit, but become visible to readers only after
         // the commit.
@@ -836,18 +796,11 @@ impl Applier {
         }
     }
 
-    /// Seals the entries up to index `through`, so that they can no longer be skipped. Must be called before their
-    /// SQLite transaction commits. Returns false if the transaction executed an entry that must be skipped.
-    fn seal_entries(&self, through: u64) -> bool {
-        let skipped = &self.database().writer.state().skips;
-        self.skips.seal(through, |index| skipped.contains(&index))
-    }
-
     fn rollback(&mut self) -> Result<(), Error> {
         self.pending_hashes.clear();
         self.rollback_changes();
         let open = self.database_mut();
-        open.keys.on_rollback();
+        open.keys.on_rollback(open.writer.committed().applied.map_or(0, |at| at.index));
         open.writer.rollback()
     }
 
@@ -867,7 +820,6 @@ impl Applier {
         }
         self.rollback()?;
         self.database_mut().writer.truncate_wal()?;
-        self.skips.unseal(self.applied().position.map_or(0, |at| at.index));
         self.needs_rollback = false;
         Ok(())
     }
@@ -890,20 +842,18 @@ impl Applier {
 impl Drop for Applier {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.crash_guard.record_panic();
+            self.crash_guard.record_crash();
         }
     }
 }
 
 impl OpenDatabase {
-    fn new(path: &Path, options: &DatabaseOptions, checkpoints: Checkpoints, skips: &Skips) -> Result<Self, Error> {
+    fn new(path: &Path, options: &DatabaseOptions, checkpoints: Checkpoints) -> Result<Self, Error> {
         let mut writer = DatabaseWriter::open(path, options)?;
         if let Some(stored) = ClusterSettings::decode_stored(&writer.committed().settings) {
             writer.set_foreign_key_enforcement(stored.foreign_keys)?;
             writer.set_change_capture(stored.captures_changes);
         }
-        let applied = writer.committed().applied.map_or(0, |at| at.index);
-        skips.attach_database(applied, writer.interrupt_handle());
         Ok(Self {
             keys: IdempotencyKeys::load(&writer)?,
             checkpoints,
@@ -920,11 +870,19 @@ impl Entry {
             EntryBody::Command(command) => command.action.as_ref(),
         }
     }
+
+    /// Returns whether the entry operates on user data, and may therefore need the cluster's extensions.
+    fn runs_client_sql(&self) -> bool {
+        matches!(
+            self.action(),
+            Some(CommandAction::Write(_) | CommandAction::Load(_) | CommandAction::Transaction(_))
+        )
+    }
 }
 
 fn runs_outside_transaction(entry: &Entry) -> bool {
     as_load(entry).is_some()
-        || may_reconfigure_connection(entry)
+        || entry.action().is_some_and(reconfigures_connection)
         || as_write(entry).is_some_and(DatabaseWriter::runs_outside_transaction)
 }
 
@@ -940,11 +898,11 @@ fn with_entry_index(mut reply: WriteReply, entry: &Entry) -> WriteReply {
     reply
 }
 
-/// Returns whether `entry` may change the enabled extensions or turn change capture on or off.
-fn may_reconfigure_connection(entry: &Entry) -> bool {
-    match entry.action() {
-        Some(CommandAction::Settings(_)) => true,
-        Some(CommandAction::ChangeSettings(change)) => change.extensions.is_some() || change.captures_changes.is_some(),
+/// Returns whether `action` may change the enabled extensions or turn change capture on or off.
+fn reconfigures_connection(action: &CommandAction) -> bool {
+    match action {
+        CommandAction::Settings(_) => true,
+        CommandAction::ChangeSettings(change) => change.extensions.is_some() || change.captures_changes.is_some(),
         _ => false,
     }
 }

@@ -23,7 +23,7 @@ use crate::apply::idempotency::KeyLookup;
 use crate::apply::{Applier, Entry, EntryOutcome, with_entry_index};
 
 /// Error code for a transaction that was aborted before its COMMIT.
-pub(crate) const ABORTED_CODE: &str = "transaction_aborted";
+pub const ABORTED_CODE: &str = "transaction_aborted";
 
 const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
@@ -41,9 +41,6 @@ impl Applier {
         let writer = &mut self.database_mut().writer;
         let is_unchanged = writer.state().content_id() == transaction.base;
         let outcome = writer.run_transaction(transaction, is_unchanged, retry_state)?;
-        if self.skips.is_interrupted() {
-            return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
-        }
         let executed = match outcome {
             ReplayOutcome::Committed(executed) | ReplayOutcome::Conflict(executed) => executed,
             ReplayOutcome::RolledBack(retry_state) => {

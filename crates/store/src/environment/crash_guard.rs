@@ -1,8 +1,13 @@
-//! Prevents crash loops by identifying and blocking a log entry that crashes the process.
+//! Prevents crash loops by identifying the request or log entry that crashes the process.
 //!
-//! A committed entry that has not finished applying is attempted again after every restart. If it triggers a segfault
-//! or the OOM killer, the node would never stay up. The [`CrashGuard`] therefore writes the index range of each batch
-//! to a file before the batch is applied, and inspects that file at startup:
+//! The [`CrashGuard`] writes what is about to run to the `applying` file, and inspects that file at the next startup.
+//!
+//! **A request** that crashes the leader is not in the log, but its client may resend it to each new leader. Nodes
+//! therefore exchange [`RequestCrash`] records, and reject a request that has recently caused two crashes anywhere in
+//! the cluster. A process can also end for an unrelated reason, such as `kill -9`. An end without a fatal signal or a
+//! panic therefore counts only against retries with the same idempotency key.
+//!
+//! **A committed entry** has already run on the leader, but can still crash a follower, e.g. one with less memory:
 //!
 //! ```text
 //!  batch ──► write first and last index ──► transaction ──► commit
@@ -12,50 +17,48 @@
 //!                 └─ one entry ──► count the crash; block the entry after two crashes
 //! ```
 //!
-//! A blocked entry pauses apply, just like a full disk does (see `raft::progress::ApplyWait`). Blocking is local to
-//! this node and is never recorded as the entry's result (invariant D4), because other nodes may have applied the
-//! entry.
+//! A blocked entry pauses apply, just like a full disk does (see `raft::progress::ApplyWait`), until this node has
+//! resynced from a node that applied the entry. The next restart tries the entry once more.
 //!
 //! Invariants:
 //!
-//! * A crash counts only if exactly one entry was being applied. Requested shutdowns, disk failures and reboots do not
-//!   count.
-//! * The file is written once per batch and never fsynced, because it only has to survive a process crash. It needs no
-//!   second write after the commit, because a range that the database has already applied is ignored.
-//! * The guard never skips an entry. A blocked entry is retried after a delay, at an operator's request, or when the
-//!   node restarts with more memory or a different version.
+//! * Requested shutdowns, disk failures and reboots do not count as crashes.
+//! * The `applying` file is never fsynced, because it only has to survive a process crash.
+//! * Blocking is local to this node, and is never recorded as the entry's result (invariant D4).
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
 
+use command::entry::{Command, CommandAction};
 use log::{LogDisk, LogFile};
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::Error;
 use statefile::StateFileFormat;
-use tokio::time::Instant;
-use tracing::{error, info, warn};
-use xxhash_rust::xxh3::xxh3_64;
+use tracing::{error, warn};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::environment::{Environment, HostMachine};
+use crate::environment::{Clock, Environment, LOG_DIR};
 use crate::error;
 
 #[cfg(test)]
 mod tests;
 
-/// The file that records which entries are being applied. It is stored next to the log segments.
+/// The file that records what is being executed. It is stored next to the log segments.
 const APPLYING_FILE: &str = "applying";
 
 /// The first eight bytes of the `applying` file.
 const MAGIC: u64 = u64::from_le_bytes(*b"QUORLAPL");
 
-/// Number of `u64` fields in the `applying` file.
-const APPLYING_FIELDS: usize = 7;
+/// Size of the `applying` file: [`MAGIC`] and the seven fields of [`ApplyingRecord`].
+const APPLYING_BYTES: usize = 64;
 
-/// Byte offset in the `applying` file of the last two fields (the first and last index of the batch), which are
-/// rewritten for each batch.
-const RANGE_OFFSET: u64 = 40;
+/// Byte offset of [`ApplyingRecord::has_crash_sign`] in the `applying` file.
+const CRASH_SIGN_OFFSET: u64 = 24;
+
+/// Byte offset of the last four fields in the `applying` file, which are rewritten for each batch or request.
+const ACTIVITY_OFFSET: u64 = 32;
 
 /// The file in the data directory that counts crashes.
 const CRASH_FILE: &str = "crash";
@@ -64,19 +67,17 @@ const CRASH_FORMAT: StateFileFormat = StateFileFormat {
     version: 1,
 };
 
-/// Number of crashes that cause an entry to be blocked.
+/// Number of crashes after which an entry is blocked or a request is rejected.
 const CRASHES_MAX: u32 = 2;
 
-/// Delays before a blocked entry is retried: one hour before the first retry, and one day before each later retry.
-const FIRST_RETRY_DELAY: Duration = Duration::from_secs(3600);
-const LATER_RETRY_DELAY: Duration = Duration::from_secs(24 * 3600);
+/// How long a crash counts against a request, in microseconds. [`error::Error::WriteCrashes`] states this value.
+const REQUEST_CRASH_AGE_MAX_US: u64 = 10 * 60 * 1_000_000;
 
-/// A blocked entry is retried at startup if the available memory has grown by more than the fraction `1 /
-/// MEMORY_GROWTH_DIVISOR` since the crash.
-const MEMORY_GROWTH_DIVISOR: u64 = 8;
+/// Maximum number of [`RequestCrash`] records. The oldest are dropped first.
+const REQUEST_CRASHES_MAX: usize = 64;
 
-/// Records which entries are being applied, and blocks entries that crash the process. The apply thread and the
-/// shutdown code share one guard.
+/// Records what the apply thread is executing, and blocks entries and requests that crash the process. The apply thread
+/// and the shutdown code share one guard.
 #[derive(Default)]
 pub struct CrashGuard {
     state: Mutex<State>,
@@ -88,18 +89,34 @@ struct State {
     file: Option<Box<dyn LogFile>>,
     /// Entries through this index are applied one at a time, so that another crash can be attributed to a single entry.
     isolate_through: u64,
-    blocked: Option<BlockedEntry>,
-    /// Set once the process has started to exit for a reason other than the entry being applied, e.g. a signal.
+    /// The index of the blocked entry, and the number of crashes that it has caused.
+    blocked: Option<(u64, u32)>,
+    request_crashes: Vec<RequestCrash>,
+    /// Set once the process has started to exit, after which the `applying` file no longer changes.
     is_exiting: bool,
-    /// Set once apply has panicked, in which case the running entry is the reason for the exit.
-    has_panicked: bool,
 }
 
-#[derive(Clone, Copy)]
-struct BlockedEntry {
-    index: u64,
-    crashes: u32,
-    retry_at: Instant,
+/// Identifies a request across retries. A hash of 0 matches nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RequestFingerprint {
+    /// A hash of the SQL and the parameters.
+    content: u64,
+    /// A hash of `content` and the idempotency key, or 0 if the request has no key.
+    keyed: u64,
+}
+
+/// A process that ended while it was executing a request as the leader.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct RequestCrash {
+    /// One of the hashes of the request's [`RequestFingerprint`].
+    #[prost(fixed64, tag = "1")]
+    hash: u64,
+    /// The random ID of the process, which prevents counting a crash twice.
+    #[prost(fixed64, tag = "2")]
+    process_id: u64,
+    /// The time of the following startup, in microseconds since the Unix epoch.
+    #[prost(int64, tag = "3")]
+    detected_us: i64,
 }
 
 /// The contents of the `applying` file.
@@ -107,107 +124,121 @@ struct BlockedEntry {
 struct ApplyingRecord {
     process_id: u64,
     boot_id_hash: u64,
-    version_hash: u64,
-    memory_bytes: u64,
-    /// The first and last index of the batch, or 0 if no batch is running.
+    /// Whether the process panicked or received a fatal signal such as SIGSEGV.
+    has_crash_sign: bool,
+    /// The first and last index of the last batch of committed entries, or 0.
     first: u64,
     last: u64,
+    request: RequestFingerprint,
 }
 
 /// The contents of the `crash` file.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-struct CrashRecord {
-    /// Index of the entry that was being applied.
+#[derive(Clone, PartialEq, Eq, Message)]
+struct CrashHistory {
+    /// Index of the last entry that was being applied during a crash.
     #[prost(uint64, tag = "1")]
     index: u64,
     /// Number of processes that crashed while applying the entry.
     #[prost(uint32, tag = "2")]
     crashes: u32,
-    /// The random ID of the last process that crashed, which prevents counting a crash twice.
+    /// The random ID of the last such process, which prevents counting a crash twice.
     #[prost(fixed64, tag = "3")]
     process_id: u64,
-    /// When the crash was detected, i.e. the time of the following startup, in microseconds since the Unix epoch.
-    #[prost(int64, tag = "4")]
-    detected_us: i64,
-    /// A hash of the Quorlite and SQLite versions that the crashed process was running.
-    #[prost(fixed64, tag = "5")]
-    version_hash: u64,
-    /// Memory available to the process that crashed, in bytes.
-    #[prost(uint64, tag = "6")]
-    memory_bytes: u64,
+    #[prost(message, repeated, tag = "7")]
+    requests: Vec<RequestCrash>,
+}
+
+impl RequestFingerprint {
+    pub(crate) fn new(command: &Command) -> Self {
+        let mut content = match &command.action {
+            Some(CommandAction::Load(load)) => load.load_id,
+            _ => 0,
+        };
+        for statement in command.statements() {
+            content = xxh3_64_with_seed(&statement.encode_to_vec(), content);
+        }
+        let key = command.key().filter(|_| content != 0);
+        Self {
+            content,
+            keyed: key.map_or(0, |key| xxh3_64_with_seed(&key.encode_to_vec(), content)),
+        }
+    }
+}
+
+impl RequestCrash {
+    fn is_recent(&self, now_us: i64) -> bool {
+        now_us.abs_diff(self.detected_us) < REQUEST_CRASH_AGE_MAX_US
+    }
 }
 
 impl CrashGuard {
     /// Records that the process is about to exit because of a signal or a failure, so that the exit is not attributed
-    /// to the entry being applied.
+    /// to the entry or request that is running.
     pub fn expect_exit(&self) {
         let mut state = self.state.lock();
-        if !state.has_panicked {
-            state.write_range(0, 0);
-            state.is_exiting = true;
-        }
+        state.write_activity([0; 4]);
+        state.is_exiting = true;
     }
 
-    /// Checks whether the previous process in `dir` crashed during apply, and starts recording for this process.
-    /// `applied` is the index of the last entry in the database.
+    /// Records that the running entry or request is about to end the process, e.g. because apply has panicked. A
+    /// subsequent clean shutdown still counts as a crash.
+    pub fn record_crash(&self) {
+        let mut state = self.state.lock();
+        state.write(&[1], CRASH_SIGN_OFFSET);
+        state.is_exiting = true;
+    }
+
+    /// Makes fatal signals such as SIGSEGV leave the same sign as [`Self::record_crash`]. Call this once per process,
+    /// after opening the node whose data directory is `dir`.
+    ///
+    /// # Errors
+    ///
+    /// If the `applying` file cannot be opened or a signal handler cannot be installed.
+    pub fn record_fatal_signals(dir: &Path) -> io::Result<()> {
+        let file = File::options().write(true).open(dir.join(LOG_DIR).join(APPLYING_FILE))?;
+        sqlite::mark_file_on_fatal_signal(file, CRASH_SIGN_OFFSET)
+    }
+
+    /// Checks whether the previous process in `dir` crashed while it was executing SQL, and starts recording for this
+    /// process. `applied` is the index of the last entry in the database.
     ///
     /// # Errors
     ///
     /// Returns [`error::Error::InvalidDataDir`] if a newer version wrote the `crash` file.
     pub(crate) fn attach(&self, dir: &Path, environment: &Environment, applied: u64) -> Result<(), error::Error> {
-        let (file, previous) = open_applying_file(environment.disk.as_ref()).map_err(|source| error::Error::Io {
-            what: format!("could not open {}", environment.disk.describe(APPLYING_FILE)),
-            source,
-        })?;
-        let current = ApplyingRecord::new(&environment.machine, environment.random.next());
-        let path = dir.join(CRASH_FILE);
-        let mut crash = match CRASH_FORMAT.read::<CrashRecord>(&path) {
-            Err(statefile::Error::Corrupt { .. }) => None,
-            read => read?,
+        let io_error = |verb: &str| {
+            let what = format!("could not {verb} {}", environment.disk.describe(APPLYING_FILE));
+            |source| error::Error::Io { what, source }
         };
-        let mut isolate_through = 0;
+        let (file, previous) = open_applying_file(environment.disk.as_ref()).map_err(io_error("open"))?;
+        let boot_id_hash = xxh3_64(environment.machine.boot_id.as_bytes());
+        let path = dir.join(CRASH_FILE);
+        let stored = match CRASH_FORMAT.read::<CrashHistory>(&path) {
+            Err(statefile::Error::Corrupt { .. }) => CrashHistory::default(),
+            read => read?.unwrap_or_default(),
+        };
+        let mut state = self.state.lock();
+        let mut history = stored.clone();
         // The `applying` file is never fsynced, so it is only meaningful if the machine has not rebooted since it was
         // written.
-        if let Some(previous) =
-            previous.filter(|previous| previous.boot_id_hash == current.boot_id_hash && previous.last > applied)
+        if let Some(previous) = previous.filter(|previous| previous.boot_id_hash == boot_id_hash) {
+            state.isolate_through = previous.last;
+            if previous.first == previous.last && previous.last > applied {
+                state.blocked = history.count_entry_crash(&previous);
+            }
+            history.count_request_crash(&previous, environment.clock.now_us());
+        }
+        // A full disk must not prevent the node from starting.
+        if history != stored
+            && let Err(error) = CRASH_FORMAT.write(&path, &history)
         {
-            isolate_through = previous.last;
-            if previous.first == previous.last {
-                let counted = previous.count_crash(crash, environment.clock.now_us());
-                // A full disk must not prevent the node from starting.
-                if let Err(error) = CRASH_FORMAT.write(&path, &counted) {
-                    warn!(%error, "could not record crash; it will not count toward the crash limit at which a log entry is \
-                         blocked");
-                }
-                let (index, crashes) = (counted.index, counted.crashes);
-                warn!(index, crashes, "previous process crashed while applying this entry");
-                crash = Some(counted);
-            }
+            warn!(%error, "could not record crash; it will not be counted after the next restart");
         }
-        if crash.is_some_and(|crash| crash.index <= applied) {
-            if let Err(error) = statefile::remove(&path) {
-                // The leftover `crash` file is harmless, because it refers to an entry that has already been applied.
-                warn!(%error, "could not remove obsolete crash file");
-            }
-            crash = None;
-        }
-        let blocked = crash.and_then(|crash| crash.decide_whether_to_block(&current, environment.clock.now_us()));
-        if let Some(blocked) = &blocked {
-            error!(
-                index = blocked.index,
-                crashes = blocked.crashes,
-                again_in = ?blocked.retry_at.saturating_duration_since(Instant::now()),
-                "entry is blocked because applying it crashes the process; see /readyz for how to resolve this"
-            );
-        }
-        file.write_at(&current.encode(), 0).map_err(|source| error::Error::Io {
-            what: format!("could not write {}", environment.disk.describe(APPLYING_FILE)),
-            source,
-        })?;
-        let mut state = self.state.lock();
+        let header = encode_fields([MAGIC, environment.random.next(), boot_id_hash, 0]);
+        file.write_at(&[header, [0; 32]].concat(), 0).map_err(io_error("write"))?;
         state.file = Some(file);
-        state.isolate_through = isolate_through.max(crash.map_or(0, |crash| crash.index));
-        state.blocked = blocked;
+        state.isolate_through = state.isolate_through.max(history.index);
+        state.request_crashes = history.requests;
         Ok(())
     }
 
@@ -218,171 +249,147 @@ impl CrashGuard {
     ///
     /// Returns [`Error::EntryBlocked`] if the entry at `first` is blocked.
     pub(crate) fn allowed_batch_len(&self, first: u64, count: usize) -> Result<usize, Error> {
-        let mut state = self.state.lock();
-        if first <= state.isolate_through {
-            if let Some(blocked) = state.blocked.filter(|blocked| blocked.index == first) {
-                if blocked.retry_at > Instant::now() {
-                    return Err(Error::EntryBlocked {
-                        crashes: blocked.crashes,
-                    });
-                }
-                warn!(index = first, "retrying entry that crashed the process");
-                state.blocked = None;
-            }
-            return Ok(1);
+        let state = self.state.lock();
+        match state.blocked {
+            Some((index, crashes)) if index == first => Err(Error::EntryBlocked { crashes }),
+            _ if first <= state.isolate_through => Ok(1),
+            _ => Ok(count),
         }
-        Ok(count)
     }
 
-    /// Records that the entries from `first` through `last` are about to be applied.
+    /// Records that the committed entries from `first` through `last` are about to be applied. No second call is needed
+    /// after the commit, because a range that the database has already applied is ignored.
     pub(crate) fn begin_batch(&self, first: u64, last: u64) {
-        let mut state = self.state.lock();
-        if !state.is_exiting {
-            state.write_range(first, last);
-        }
+        self.state.lock().write_activity([first, last, 0, 0]);
     }
 
-    /// Records that the batch ended without a commit, so that a later crash is not attributed to the batch's entries.
-    pub(crate) fn abort_batch(&self) {
+    /// Records that the leader is about to execute a request that is not in the log.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`error::Error::WriteCrashes`] if the request must not be executed.
+    pub(crate) fn begin_request(&self, request: RequestFingerprint, clock: &dyn Clock) -> Result<(), error::Error> {
+        let mut state = self.state.lock();
+        let is_match = |crash: &&RequestCrash| {
+            [request.content, request.keyed].contains(&crash.hash) && crash.is_recent(clock.now_us())
+        };
+        if state.request_crashes.iter().filter(is_match).count() >= CRASHES_MAX as usize {
+            return Err(error::Error::WriteCrashes);
+        }
+        state.write_activity([0, 0, request.content, request.keyed]);
+        Ok(())
+    }
+
+    /// Records that nothing is running, so that a later crash is not attributed to the last batch or request.
+    pub(crate) fn clear(&self) {
         self.begin_batch(0, 0);
     }
 
-    /// Allows an immediate retry of the entry at `index`, if it is blocked.
-    pub(crate) fn allow_retry(&self, index: u64) {
-        let mut state = self.state.lock();
-        if let Some(blocked) = state.blocked.as_mut().filter(|blocked| blocked.index == index) {
-            blocked.retry_at = Instant::now();
-        }
+    /// Returns the crashes of requests that this node knows about, on any node.
+    pub(crate) fn request_crashes(&self) -> Vec<RequestCrash> {
+        self.state.lock().request_crashes.clone()
     }
 
-    /// Records that apply has panicked, so that the following shutdown still counts as a crash of the current entry.
-    pub(crate) fn record_panic(&self) {
-        self.state.lock().has_panicked = true;
+    /// Adds the crashes that peers have reported, and forgets old ones.
+    pub(crate) fn merge_request_crashes<'c>(&self, reported: impl Iterator<Item = &'c RequestCrash>, now_us: i64) {
+        merge_crashes(&mut self.state.lock().request_crashes, reported, now_us);
     }
 }
 
 impl State {
-    fn write_range(&mut self, first: u64, last: u64) {
-        let Some(file) = &self.file else { return };
-        let mut range = [0; 16];
-        range[..8].copy_from_slice(&first.to_le_bytes());
-        range[8..].copy_from_slice(&last.to_le_bytes());
-        if let Err(error) = file.write_at(&range, RANGE_OFFSET) {
-            warn!(%error, "could not record the entries being applied; until the next restart, a log entry that crashes the \
-                 process cannot be identified");
+    fn write_activity(&mut self, fields: [u64; 4]) {
+        self.write(&encode_fields(fields), ACTIVITY_OFFSET);
+    }
+
+    fn write(&mut self, bytes: &[u8], offset: u64) {
+        let Some(file) = self.file.as_ref().filter(|_| !self.is_exiting) else {
+            return;
+        };
+        if let Err(error) = file.write_at(bytes, offset) {
+            warn!(%error, "could not record what is being executed; until the next restart, a write that crashes the process \
+                 cannot be identified");
             self.file = None;
         }
     }
 }
 
 impl ApplyingRecord {
-    /// Returns the record for a process that has not applied anything yet.
-    fn new(machine: &HostMachine, process_id: u64) -> Self {
-        let version = concat!(env!("CARGO_PKG_VERSION"), " ").to_owned() + sqlite::version();
-        Self {
-            process_id,
-            boot_id_hash: xxh3_64(machine.boot_id.as_bytes()),
-            version_hash: xxh3_64(version.as_bytes()),
-            memory_bytes: machine.memory_bytes,
-            first: 0,
-            last: 0,
-        }
-    }
-
-    fn encode(&self) -> [u8; 8 * APPLYING_FIELDS] {
-        let fields = [
-            MAGIC,
-            self.process_id,
-            self.boot_id_hash,
-            self.version_hash,
-            self.memory_bytes,
-            self.first,
-            self.last,
-        ];
-        let mut bytes = [0; 8 * APPLYING_FIELDS];
-        for (slot, field) in bytes.chunks_exact_mut(8).zip(fields) {
-            slot.copy_from_slice(&field.to_le_bytes());
-        }
-        bytes
-    }
-
     /// Decodes the file, or returns `None` if the magic number does not match. No checksum is needed, because a process
     /// crash cannot leave a write incomplete and the file is ignored after a reboot.
-    fn decode(bytes: &[u8; 8 * APPLYING_FIELDS]) -> Option<Self> {
-        let (fields, _) = bytes.as_chunks::<8>();
-        let &[magic, process_id, boot, version_hash, memory, first, last] = fields else {
-            return None;
-        };
-        let field = u64::from_le_bytes;
-        (field(magic) == MAGIC).then(|| Self {
-            process_id: field(process_id),
-            boot_id_hash: field(boot),
-            version_hash: field(version_hash),
-            memory_bytes: field(memory),
-            first: field(first),
-            last: field(last),
+    fn decode(bytes: &[u8; APPLYING_BYTES]) -> Option<Self> {
+        let fields: &[[u8; 8]; 8] = bytes.as_chunks().0.try_into().ok()?;
+        let [magic, process_id, boot_id_hash, sign, first, last, content, keyed] = fields.map(u64::from_le_bytes);
+        (magic == MAGIC).then_some(Self {
+            process_id,
+            boot_id_hash,
+            has_crash_sign: sign != 0,
+            first,
+            last,
+            request: RequestFingerprint { content, keyed },
         })
     }
+}
 
-    /// Adds the crash of the process that wrote this record to the `previous` crash record, unless that crash has
-    /// already been counted.
-    fn count_crash(&self, previous: Option<CrashRecord>, detected_us: i64) -> CrashRecord {
-        let previous = previous.filter(|previous| previous.index == self.last);
-        if let Some(previous) = previous.filter(|previous| previous.process_id == self.process_id) {
-            return previous;
+impl CrashHistory {
+    /// Counts a crash during the single entry in `previous`. Returns the entry's index and its number of crashes if the
+    /// entry must be blocked.
+    fn count_entry_crash(&mut self, previous: &ApplyingRecord) -> Option<(u64, u32)> {
+        if self.index != previous.last {
+            (self.index, self.crashes, self.process_id) = (previous.last, 1, previous.process_id);
+        } else if self.process_id != previous.process_id {
+            (self.crashes, self.process_id) = (self.crashes + 1, previous.process_id);
         }
-        CrashRecord {
-            index: self.last,
-            crashes: previous.map_or(0, |previous| previous.crashes) + 1,
-            process_id: self.process_id,
-            detected_us,
-            version_hash: self.version_hash,
-            memory_bytes: self.memory_bytes,
+        let (index, crashes) = (self.index, self.crashes);
+        warn!(index, crashes, "previous process crashed while applying this entry");
+        if crashes < CRASHES_MAX {
+            return None;
+        }
+        error!(
+            index,
+            crashes, "entry is blocked because applying it crashes the process; see /readyz for how to resolve this"
+        );
+        Some((index, crashes))
+    }
+
+    /// Counts a crash during the request in `previous`, if there is one.
+    fn count_request_crash(&mut self, previous: &ApplyingRecord, now_us: i64) {
+        let RequestFingerprint { content, keyed } = previous.request;
+        let crash = RequestCrash {
+            hash: if previous.has_crash_sign { content } else { keyed },
+            process_id: previous.process_id,
+            detected_us: now_us,
+        };
+        if crash.hash != 0 {
+            warn!(request = format!("{content:016x}"), "previous process ended while executing a write");
+            merge_crashes(&mut self.requests, [&crash].into_iter(), now_us);
         }
     }
 }
 
-impl CrashRecord {
-    /// Decides whether the process described by `current` must block the entry that caused these crashes. Returns
-    /// `None` if the entry may be applied.
-    fn decide_whether_to_block(self, current: &ApplyingRecord, now_us: i64) -> Option<BlockedEntry> {
-        if self.crashes < CRASHES_MAX {
-            return None;
+fn merge_crashes<'c>(known: &mut Vec<RequestCrash>, new: impl Iterator<Item = &'c RequestCrash>, now_us: i64) {
+    for crash in new {
+        if crash.hash != 0 && known.iter().all(|known| known.process_id != crash.process_id) {
+            known.push(*crash);
         }
-        if self.version_hash != current.version_hash
-            || current.memory_bytes > self.memory_bytes + self.memory_bytes / MEMORY_GROWTH_DIVISOR
-        {
-            let index = self.index;
-            info!(
-                index,
-                "retrying entry that crashed the process, because the Quorlite version changed or more memory is \
-                 available"
-            );
-            return None;
-        }
-        let delay = if self.crashes == CRASHES_MAX {
-            FIRST_RETRY_DELAY
-        } else {
-            LATER_RETRY_DELAY
-        };
-        // If the clock was set back to before the crash, wait for the full delay.
-        let elapsed_us = u64::try_from(now_us.saturating_sub(self.detected_us)).unwrap_or(0);
-        let remaining = delay.saturating_sub(Duration::from_micros(elapsed_us));
-        (!remaining.is_zero()).then(|| BlockedEntry {
-            index: self.index,
-            crashes: self.crashes,
-            retry_at: Instant::now() + remaining,
-        })
     }
+    known.retain(|crash| crash.is_recent(now_us));
+    known.sort_by_key(|crash| std::cmp::Reverse(crash.detected_us));
+    known.truncate(REQUEST_CRASHES_MAX);
+}
+
+fn encode_fields(fields: [u64; 4]) -> [u8; 32] {
+    let mut bytes = [0; 32];
+    bytes.copy_from_slice(fields.map(u64::to_le_bytes).as_flattened());
+    bytes
 }
 
 /// Opens or creates the `applying` file, and returns its previous contents, if any.
 fn open_applying_file(disk: &dyn LogDisk) -> io::Result<(Box<dyn LogFile>, Option<ApplyingRecord>)> {
     if !disk.list()?.iter().any(|name| name == APPLYING_FILE) {
-        return Ok((disk.create(APPLYING_FILE, 8 * APPLYING_FIELDS as u64)?, None));
+        return Ok((disk.create(APPLYING_FILE, APPLYING_BYTES as u64)?, None));
     }
     let file = disk.open(APPLYING_FILE)?;
-    let mut bytes = [0; 8 * APPLYING_FIELDS];
+    let mut bytes = [0; APPLYING_BYTES];
     // The file is too short if the previous process crashed while creating it.
     let previous = file
         .read_at(&mut bytes, 0)

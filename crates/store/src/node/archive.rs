@@ -14,7 +14,6 @@
 //! Invariants:
 //!
 //! * Only applied entries are exported, so every archived entry is committed.
-//! * A segment lists which of its entries were skipped, even if the skip command comes later in the log.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -56,11 +55,8 @@ impl Node {
     pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         Box::pin(async move {
             let generation = self.inner.databases.current().number();
-            let known = self.inner.executor.run(move |applier| {
-                let revision = Revision::from_applied(&applier.applied(), generation);
-                (revision, applier.skipped_indexes())
-            });
-            let (revision, skips) = known.await.map_err(|error| Error::Stopped(error.to_string()))?;
+            let known = self.inner.executor.run(move |applier| Revision::from_applied(&applier.applied(), generation));
+            let revision = known.await.map_err(|error| Error::Stopped(error.to_string()))?;
             if revision.index <= index {
                 return Ok(NextSegment::UpToDate);
             }
@@ -82,7 +78,6 @@ impl Node {
                 version: SEGMENT_FORMAT_VERSION,
                 revision: if is_latest { revision.id } else { String::new() },
                 entries,
-                skips,
                 contiguous_after: 0,
                 clock_regressions: Vec::new(),
                 release: release_name(),
@@ -190,9 +185,6 @@ pub struct ArchiveSegment {
     /// The [`Revision::id`] after the last entry. Empty if later entries had already been applied at export time.
     #[prost(string, tag = "3")]
     pub revision: String,
-    /// Indexes of skipped entries. May include entries outside this segment.
-    #[prost(uint64, repeated, tag = "4")]
-    pub skips: Vec<u64>,
     /// The log archive has no gaps between the log index in this field and the end of this segment. Set by the
     /// archiver.
     #[prost(uint64, tag = "5")]
@@ -353,8 +345,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
             (transaction.clock_us, sql.join("; "))
         }
         Some(
-            CommandAction::Skip(_)
-            | CommandAction::Settings(_)
+            CommandAction::Settings(_)
             | CommandAction::Chunk(_)
             | CommandAction::Verify(_)
             | CommandAction::ChangeSettings(_)
@@ -463,7 +454,6 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Invariants:
 ///
 /// * Entries are applied as on a running node: in log order and exactly once.
-/// * An entry that the cluster skipped is also skipped by the replay.
 /// * The replay stops if it diverges from the cluster. It compares the [`Revision`] after each segment that records
 ///   one, and the content hash at each index where the cluster ran a verification.
 pub struct ArchiveReplay {
@@ -532,8 +522,6 @@ impl ArchiveReplay {
     /// Returns [`Error::Archive`] if entries are missing before the segment, or if the result diverges from the
     /// cluster.
     pub fn apply(&mut self, segment: &ArchiveSegment, target: RecoveryTarget) -> Result<ReplayStop, Error> {
-        let skips = self.applier.skips();
-        segment.skips.iter().for_each(|index| skips.announce(*index));
         let (mut batch, mut bytes) = (Vec::new(), 0);
         let first = self.index() + 1;
         let remaining = segment.entries.iter().skip_while(|entry| entry.index < first);

@@ -145,6 +145,7 @@ impl HealthMonitor {
             .apply_status
             .clocks
             .update_offsets(me, &members, clock_offsets);
+        limit_writes(inner, &members, &reports);
         self.compare_reports(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
@@ -289,6 +290,17 @@ impl HealthMonitor {
             warn!(%error, "could not start a cluster-wide database verification");
         }
     }
+}
+
+/// Passes on what the peers' reports imply for the writes that this node may propose.
+fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
+    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    let own_limit = inner.config.limits.entry_memory_max;
+    let memory_limit = |member: &ClusterMember| reports.get(&member.peer.id).map_or(own_limit, |report| report.entry_memory_max);
+    inner.write_queue.set_voter_memory_limits(voters.map(memory_limit).collect());
+    let crashes = reports.values().flat_map(|report| &report.request_crashes);
+    let environment = &inner.environment;
+    environment.crash_guard.merge_request_crashes(crashes, environment.clock.now_us());
 }
 
 /// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry

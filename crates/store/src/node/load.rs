@@ -28,7 +28,7 @@ use crate::database::{Databases, run_low_priority};
 use crate::error::Error;
 use crate::node::{Node, maintenance};
 use crate::raft::codec;
-use crate::raft::proposal::EntryPayload;
+use crate::raft::state_machine::command_action;
 
 /// Maximum number of bytes to read at a time when the log is scanned at startup.
 const LOG_SCAN_BYTES: usize = 4 * 1024 * 1024;
@@ -69,13 +69,13 @@ impl Node {
     pub fn append_chunk(&self, chunk: LoadChunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
             self.inner.check_writable()?;
-            let (started, proposals_before) = (Instant::now(), self.inner.budget.acquired_count());
+            let (started, proposals_before) = (Instant::now(), self.inner.write_queue.submitted_count());
             let reply = self
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
                 .await?;
             // This chunk accounts for one of the proposals made since the call began. Any others came from concurrent
             // writes.
-            if self.inner.budget.acquired_count() > proposals_before + 1 {
+            if self.inner.write_queue.submitted_count() > proposals_before + 1 {
                 tokio::time::sleep((started.elapsed() * CHUNK_PAUSE_FACTOR).min(CHUNK_PAUSE_MAX)).await;
             }
             Ok(reply)
@@ -385,12 +385,9 @@ pub(crate) fn resume_loads(
                 what: format!("could not decode log entry {}", at.index),
                 source,
             })?;
-            let EntryPayload::Normal(proposal) = &entry.payload else {
-                continue;
-            };
             // Restage applied chunks, which may not have been fsynced. Keep the files of loads whose final entry is
             // still to be applied.
-            match &proposal.command().action {
+            match command_action(&entry) {
                 Some(CommandAction::Chunk(chunk)) if at.index <= applied => applier.restage_chunk(chunk)?,
                 Some(CommandAction::Load(load)) if at.index > applied => pending_loads.push(load.load_id),
                 _ => {}

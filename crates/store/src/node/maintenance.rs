@@ -20,7 +20,7 @@ use crate::apply::{Applier, MaintenanceTimes};
 use crate::config::Config;
 use crate::error::{Error, error_chain};
 use crate::node::consistency_check::PersistentSchedule;
-use crate::node::{Inner, Node, changes, skip};
+use crate::node::{Inner, Node, changes};
 use crate::raft::proposal::LogId;
 use crate::raft::{RaftMetrics, RaftNode, membership};
 
@@ -68,7 +68,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     };
     let mut observed = ObservedCluster::default();
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
-    let [mut snapshots, mut membership_changes, mut skips, mut expiries] = <[TaskSlot; 4]>::default();
+    let [mut snapshots, mut membership_changes, mut expiries] = <[TaskSlot; 3]>::default();
     loop {
         // `changed` returns immediately if entries were applied since the last iteration.
         if observed.has_membership_change || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
@@ -96,9 +96,6 @@ pub(crate) async fn run(inner: Weak<Inner>) {
             inner.databases.forks().close_unused_connections();
         }
         snapshots.spawn_if_idle(|| checkpoint_and_snapshot(inner.clone(), can_snapshot));
-        if let Some(index) = inner.skips.overdue_entry().filter(|_| inner.raft_node.is_leader()) {
-            skips.spawn_if_idle(|| skip::skip_overdue_entry(inner.clone(), index));
-        }
         if inner.raft_node.has_pending_change(&inner.peer) {
             membership_changes.spawn_if_idle(|| finish_membership_changes(inner.clone()));
         } else if let Some(name) = member_to_reap(&inner, &observed) {
@@ -516,11 +513,19 @@ impl Inner {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::DiskFull`] if free disk space is below the watermark. If this node has paused applying entries,
-    /// returns [`Error::TransferInProgress`] if another voter is about to become the leader, and [`Error::ApplyPaused`]
-    /// otherwise.
+    /// Returns [`Error::DiskFull`] if free disk space is below the watermark. See also [`Self::check_not_paused`].
     pub(crate) fn check_writable(&self) -> Result<(), Error> {
         self.disk_space.check()?;
+        self.check_not_paused()
+    }
+
+    /// Checks that this node has not paused applying entries.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::TransferInProgress`] if another voter is about to become the leader, and [`Error::ApplyPaused`]
+    /// otherwise.
+    pub(crate) fn check_not_paused(&self) -> Result<(), Error> {
         match self.raft_node.progress.apply_wait.reason() {
             Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
             Some(reason) => Err(Error::ApplyPaused(reason)),
@@ -542,7 +547,7 @@ impl Inner {
 /// How often to check whether a scheduled VACUUM or ANALYZE is due.
 const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long the leader waits for a scheduled statement. The statement keeps running after the timeout.
+/// How long a scheduled statement may wait for other writes and for a quorum.
 const SCHEDULED_STATEMENT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Runs VACUUM and ANALYZE on a schedule (`-auto-vacuum-int`, `-auto-optimize-int`) until the node stops or is dropped.

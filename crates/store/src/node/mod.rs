@@ -1,17 +1,16 @@
 //! [`Node`] is the handle through which the rest of the server uses the store.
 //!
-//! A write is proposed to Raft and returns once it is committed and applied on this node. A read does not go through
+//! A write is executed on the leader and proposed to Raft. It returns once it is committed and applied on this node. A read does not go through
 //! the log. The caller first waits until the local database satisfies the consistency level, then queries it directly:
 //!
 //! ```text
-//!  write:  stamp ──► write ──► log ──► quorum ──► apply ──► reply
+//!  write:  stamp ──► write queue ──► execute ──► log ──► quorum ──► SQLite commit ──► reply
 //!  read:   confirm_read ──► readers ──► rows
 //! ```
 //!
 //! This file contains writes, reads, membership, status and shutdown. The submodules add the methods for startup,
-//! transactions, loads, backups, the log archive and skipping entries.
+//! transactions, loads, backups, and the log archive.
 
-mod admission;
 pub mod archive;
 pub mod backup;
 mod changes;
@@ -20,12 +19,11 @@ pub mod extensions;
 pub mod load;
 mod maintenance;
 mod open;
-mod skip;
 pub mod status;
 pub mod transaction;
 mod write_lock;
+pub mod write_queue;
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -33,7 +31,7 @@ use std::time::Duration;
 use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
 use command::fault;
 use command::request::{
-    IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout,
+    IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest,
 };
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
@@ -43,7 +41,6 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::apply::changes::ChangeLog;
-use crate::apply::skip::Skips;
 use crate::apply::thread::Executor;
 use crate::config::{Config, FlagSettings};
 use crate::database::{Databases, run_blocking, run_low_priority};
@@ -51,21 +48,17 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
-use crate::node::admission::Admission;
 use crate::node::load::LoadChecks;
 use crate::node::maintenance::DiskSpace;
 use crate::node::open::FlushThread;
 use crate::node::status::NodeStatus;
 use crate::node::write_lock::WriteLock;
-use crate::raft::proposal::{Proposal, ProposalBudget};
+use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
 
+pub use crate::apply::transaction::ABORTED_CODE;
 pub use crate::recovery::identity::is_data_directory;
-
-/// Delay before a leader proposes a write again after its lease has expired. The lease expires when no quorum has
-/// responded to the leader recently.
-const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// A handle to a running node. Cloning it is cheap.
 ///
@@ -90,12 +83,9 @@ pub(crate) struct Inner {
     pub databases: Arc<Databases>,
     pub changes: ChangeLog,
     pub flags: FlagSettings,
-    pub skips: Arc<Skips>,
     /// Set once the cluster settings are known to be initialized.
     pub settings_initialized: OnceCell<()>,
-    /// Limits the total size of pending proposals.
-    pub budget: ProposalBudget,
-    pub admission: Admission,
+    pub write_queue: Arc<WriteQueue>,
     pub write_lock: Arc<WriteLock>,
     pub load_checks: LoadChecks,
     /// Whether the node has become ready at least once; see [`Node::is_ready`].
@@ -115,36 +105,36 @@ pub(crate) struct Inner {
 
 /// Writes and other commands that go through the log.
 impl Node {
-    /// Proposes a write and waits until it is applied on this node. On success, the write is durable on a quorum
-    /// (invariant D1).
+    /// Executes and proposes a write with the default execution timeout, and waits until it is applied on this node. On
+    /// success, the write is durable on a quorum (invariant D1).
+    ///
+    /// `timeout` limits the time spent waiting for other writes and for a quorum. Dropping the future cancels the write
+    /// if it has not been proposed yet and has no client idempotency key.
     ///
     /// # Errors
     ///
     /// [`Error::outcome`] reports whether a failed write may still take effect.
     pub fn write(&self, write: WriteRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        Box::pin(async move { self.write_prepared(&self.prepare_write(write), timeout).await })
+        let options = WriteOptions {
+            execution_time_max: self.execution_time_max(&write.statements, None),
+            ..WriteOptions::default()
+        };
+        Box::pin(async move { self.write_with(write, options, timeout).await.0 })
     }
 
-    /// Encodes `write` as a log entry, together with this node's limits for execution steps and idempotency key
-    /// retention. The limits are part of the entry so that every replica enforces the same values.
-    ///
-    /// The number of SQLite execution steps that the write may use is capped at the equivalent of
-    /// [`Config::write_timeout_max`].
-    pub fn prepare_write(&self, mut write: WriteRequest) -> PreparedWrite {
-        write.steps_max = write
-            .steps_max
-            .min(steps_for_timeout(self.inner.config.write_timeout_max));
-        self.set_key_limits(write.key.as_mut());
-        PreparedWrite(Proposal::new(Command::new(Some(CommandAction::Write(write)))))
-    }
-
-    /// Like [`Self::write`], but borrows an already encoded write so that the caller can retry it.
-    pub fn write_prepared<'a>(
-        &'a self,
-        prepared: &'a PreparedWrite,
+    /// Like [`Self::write`], but also returns the request, so that the caller can retry it.
+    pub fn write_with(
+        &self,
+        mut write: WriteRequest,
+        options: WriteOptions,
         timeout: Duration,
-    ) -> BoxFuture<'a, Result<WriteReply, Error>> {
-        Box::pin(async move { self.propose_write(prepared.0.clone(), None, timeout).await })
+    ) -> BoxFuture<'_, (Result<WriteReply, Error>, SubmittedWrite)> {
+        self.set_key_limits(write.key.as_mut());
+        let command = Command::new(Some(CommandAction::Write(write)));
+        Box::pin(async move {
+            let (result, command) = self.submit_write(command, options, None, timeout).await;
+            (result, SubmittedWrite(command))
+        })
     }
 
     /// Builds a write request, stamped with this node's current time and a random seed.
@@ -206,55 +196,10 @@ impl Node {
         self.inner.flags.settings().clone()
     }
 
-    /// Proposes a command and waits until it is applied on this node.
-    pub(crate) fn propose(
-        &self,
-        command: Command,
-        timeout: Duration,
-    ) -> impl Future<Output = Result<WriteReply, Error>> {
-        self.propose_encoded(Proposal::new(command), timeout)
-    }
-
-    /// Proposes an encoded command, retrying while this leader waits for a quorum to renew its lease.
-    async fn propose_encoded(&self, mut proposal: Proposal, timeout: Duration) -> Result<WriteReply, Error> {
+    /// Proposes a command without an execution timeout, and waits until it is applied on this node.
+    pub(crate) fn propose(&self, command: Command, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         let deadline = Instant::now() + timeout;
-        fault!(
-            is_upgraded(&self.inner.config.dir),
-            proposal = proposal.with_unknown_field()
-        );
-        if self.is_in_quarantine() {
-            // A quarantined leader could append the entry, but would never apply the entry or respond. Such a leader is
-            // about to transfer leadership.
-            self.inner.raft_node.ensure_elected()?;
-            return Err(Error::TransferInProgress);
-        }
-        let mut permit = self.inner.budget.try_acquire(proposal.size())?;
-        if !self.inner.settings_initialized.initialized() {
-            // The cluster settings must precede every other command in the log. This rarely needed future is boxed so
-            // that it does not enlarge the future of every write.
-            Box::pin(tokio::time::timeout_at(deadline, self.initialize_settings()))
-                .await
-                .map_err(|_| Error::EnqueueTimeout)??;
-        }
-        let enqueue_timeout = timeout.min(self.inner.config.apply_timeout);
-        let _waiting = Arc::clone(&self.inner.raft_node.progress.proposers);
-        loop {
-            // The future is pinned here, because passing it by value to `timeout_at` would copy it.
-            let proposed = pin!(self.inner.raft_node.propose(proposal.clone(), permit, enqueue_timeout));
-            match tokio::time::timeout_at(deadline, proposed).await {
-                // The leader lease has expired, so the entry was not appended. If a disk stall was the cause, a quorum
-                // will renew the lease soon.
-                Ok(Err(Error::NotLeader { leader: None }))
-                    if self.is_active_leader() && Instant::now() + LEASE_RETRY_DELAY < deadline =>
-                {
-                    tokio::time::sleep(LEASE_RETRY_DELAY).await;
-                    proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
-                    permit = self.inner.budget.try_acquire(proposal.size())?;
-                }
-                Ok(response) => return response.map(|response| response.0),
-                Err(_) => return Err(Error::ApplyTimeout),
-            }
-        }
+        Box::pin(async move { self.submit(command, WriteOptions::default(), deadline).await.0 })
     }
 
     /// Proposes this node's settings as the cluster settings, unless the cluster settings are already initialized.
@@ -277,16 +222,11 @@ impl Node {
         let applied = inner.executor.run(|applier| applier.applied().settings).await;
         if applied.map_err(|e| Error::Stopped(e.to_string()))?.is_none() {
             let command = Command::new(Some(CommandAction::Settings(inner.flags.settings().clone())));
-            let proposal = Proposal::new(command);
-            let permit = inner.budget.try_acquire(proposal.size())?;
-            match inner
-                .raft_node
-                .propose(proposal, permit, inner.config.apply_timeout)
-                .await
-            {
+            match self.propose(command, inner.config.apply_timeout).await {
                 Ok(_) => {}
                 // Whether or not the settings were committed, the caller's command was not proposed.
                 Err(Error::LeadershipLost) => return Err(Error::NotLeader { leader: self.leader() }),
+                Err(Error::ApplyTimeout) => return Err(Error::EnqueueTimeout),
                 Err(error) => return Err(error),
             }
         }
@@ -296,18 +236,18 @@ impl Node {
     }
 }
 
-/// A write in its log encoding, so that it can be retried without being encoded again.
+/// The request of a finished call to [`Node::write_with`].
 ///
 /// A retried write needs an idempotency key, or it may take effect twice (invariant D9).
 #[derive(Clone, Debug)]
-pub struct PreparedWrite(Proposal);
+pub struct SubmittedWrite(Arc<Command>);
 
-impl PreparedWrite {
+impl SubmittedWrite {
     /// Returns the write request. The request is cloned only if Raft still has a reference to it.
     pub fn into_write(self) -> WriteRequest {
-        let command = Arc::unwrap_or_clone(self.0.into_command());
+        let command = Arc::unwrap_or_clone(self.0);
         let Some(CommandAction::Write(write)) = command.action else {
-            unreachable!("a prepared write always contains a write action")
+            unreachable!("a submitted write always contains a write action")
         };
         write
     }
@@ -375,8 +315,7 @@ impl Node {
                     read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
                 raft_node.wait_applied(at, read.timeout).await?;
             }
-            // Boxed to keep the future small for reads at other levels.
-            ReadLevel::Strong => index = Box::pin(self.propose(Command::new(None), read.timeout)).await?.index,
+ReadLevel::Strong => index = self.propose(Command::new(None), read.timeout).await?.index,
         }
         if read.min_index > 0 {
             raft_node.wait_applied(read.min_index, read.timeout).await?;
@@ -684,6 +623,7 @@ impl Node {
         let pair = |at: Option<command::Position>| at.map_or((0, 0), |at| (at.index, at.term));
         let snapshot = *inner.raft_node.progress.last_snapshot.borrow();
         let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
+        let applied_state = &inner.raft_node.progress.apply_status;
         NodeStatus {
             peer: inner.peer.clone(),
             leader: inner.raft_node.leader(),
@@ -709,22 +649,19 @@ impl Node {
             database: inner.databases.path(),
             log_bytes: log.disk_bytes,
             log_flushes: log.flushes,
-            applying: inner.skips.running_entry(),
+            applying: applied_state.applying.lock().map(|(index, since)| (index, since.elapsed())),
+mispredicted_batches: applied_state.mispredicted_batches.load(Ordering::Relaxed),
             apply_wait_reason: inner.raft_node.progress.apply_wait.reason(),
             blocked_entry: inner.raft_node.progress.apply_wait.blocked_index(),
             matched: membership::follower_match_indexes(&metrics, inner.peer.id),
             snapshots: inner.raft_node.progress.snapshots_taken.load(Ordering::Relaxed),
             restores: inner.raft_node.progress.snapshots_installed.load(Ordering::Relaxed),
             health: inner.raft_node.progress.health.summary(),
-            clock_skews_us: inner.raft_node.progress.apply_status.clocks.skews_us(),
-            known_keys: *inner.raft_node.progress.apply_status.known_keys.lock(),
+            clock_skews_us: applied_state.clocks.skews_us(),
+            known_keys: *applied_state.known_keys.lock(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
-            enforces_foreign_keys: inner
-                .raft_node
-                .progress
-                .apply_status
-                .enforces_foreign_keys
+            enforces_foreign_keys: applied_state.enforces_foreign_keys
                 .load(Ordering::Relaxed),
         }
     }
@@ -768,7 +705,8 @@ impl Node {
 
     /// Stops Raft, makes the database durable, closes all files and unlocks the data directory.
     ///
-    /// Waits for the batch that is being applied. In-flight writes either complete or fail with an unknown outcome.
+    /// Interrupts a write that is not proposed yet, and waits for the committed entries that are being applied.
+    /// In-flight writes either complete or fail with an unknown outcome.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let inner = &self.inner;

@@ -23,8 +23,7 @@ use tracing::info;
 
 use crate::apply::changes::{self, ChangeLimits, ChangeLog};
 use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::skip::Skips;
-use crate::apply::thread::{Executor, InlineApplyPolicy, Watchdog};
+use crate::apply::thread::Executor;
 use crate::apply::{Applier, LastApplied};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
@@ -32,21 +31,21 @@ use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
 use crate::member::{NodeId, Peer};
-use crate::node::admission::Admission;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance::{self, DiskSpace};
 use crate::node::write_lock::WriteLock;
+use crate::node::write_queue::{WriteQueue, proposer};
 use crate::node::{Inner, Node, consistency_check, extensions};
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::{self, LogStorage};
 use crate::raft::network::{NetworkFactory, PeerDialer};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{Membership, ProposalBudget};
+use crate::raft::proposal::Membership;
 use crate::raft::state_machine::{EntrySource, StateMachine};
 use crate::raft::{self, Raft, RaftNode, membership, runtime};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
-use crate::supervisor::restart_on_panic;
+use crate::supervisor::{restart_on_panic, stop_on_panic};
 
 /// Size of a SQLite WAL frame: a page of the default size plus the frame header.
 const WAL_FRAME_BYTES: u64 = 4096 + 24;
@@ -68,7 +67,7 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = ReplicaHealth::open(&config.dir, &databases.current())?;
-        let progress = Arc::new(NodeProgress::new(health, environment.clock.clone()));
+        let progress = Arc::new(NodeProgress::new(health, environment.clock.clone(), environment.crash_guard.clone()));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
@@ -82,7 +81,7 @@ impl Node {
         let identity = claim_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
 
-        let (skips, changes) = (applier.skips(), open_change_log(&mut applier, &config, &progress));
+        let changes = open_change_log(&mut applier, &config, &progress);
         let executor = start_executor(applier, (&config, &environment), &progress)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
         let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &progress).await?;
@@ -95,14 +94,12 @@ impl Node {
             databases: &databases,
             progress: &progress,
             flags: &flags,
-            skips: &skips,
         })
         .await?;
         let inner = Arc::new(Inner {
             disk_space: DiskSpace::new(&config.dir, config.disk_watermark),
             settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
-            budget: ProposalBudget::new(),
-            admission: Admission::default(),
+            write_queue: Arc::new(WriteQueue::new()),
             write_lock: WriteLock::new(config.transactions),
             load_checks: LoadChecks::default(),
             has_been_ready: AtomicBool::new(false),
@@ -123,7 +120,6 @@ impl Node {
             databases,
             changes,
             flags,
-            skips,
             closing: watch::Sender::new(false),
             flush_thread: Mutex::new(flush_thread),
             lock: Mutex::new(Some(lock)),
@@ -219,9 +215,8 @@ fn open_applier(config: &Config, database_recovery: &DatabaseRecovery<'_>, runne
     };
     applier.set_recovery_hints(recovery_hints);
     applier.set_reader_pools(databases.readers(), databases.forks());
-    match runner {
-        Runner::Threads => applier.enable_background_checkpoints(),
-        Runner::Inline => applier.set_inline_policy(InlineApplyPolicy::Random(database_recovery.id.0)),
+    if runner == Runner::Threads {
+        applier.enable_background_checkpoints();
     }
     if config.snapshot_wal_bytes > 0 {
         applier
@@ -319,7 +314,7 @@ async fn claim_identity(
     identity::resolve_identity(identity, membership.as_ref(), config, environment).await
 }
 
-/// Starts the apply thread and its watchdog.
+/// Starts the apply thread.
 fn start_executor(
     mut applier: Applier,
     (config, environment): (&Config, &Environment),
@@ -337,12 +332,7 @@ fn start_executor(
         .metrics
         .started_with_existing_database
         .store(has_data.into(), Ordering::Relaxed);
-    // The simulator never blocks, so it needs no watchdog to monitor the apply thread.
-    let watchdog = match environment.runner {
-        Runner::Threads => Watchdog::start().map_err(spawn_error("the watchdog"))?,
-        Runner::Inline => None,
-    };
-    Executor::start(applier, environment.runner, watchdog.map(Arc::new)).map_err(spawn_error("the apply thread"))
+    Executor::start(applier, environment.runner).map_err(spawn_error("the apply thread"))
 }
 
 /// If a cluster recovery is configured, replaces the membership and returns this node's identity in the new cluster.
@@ -379,7 +369,6 @@ struct RaftParts<'a> {
     databases: &'a Arc<Databases>,
     progress: &'a Arc<NodeProgress>,
     flags: &'a FlagSettings,
-    skips: &'a Arc<Skips>,
 }
 
 /// Applies the committed part of the log and starts Raft.
@@ -393,7 +382,6 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         databases,
         progress,
         flags: _,
-        skips,
     } = parts;
     let raft_config = raft::make_openraft_config(config.heartbeat_interval, config.election_timeout)
         .validate()
@@ -411,21 +399,11 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         progress: progress.clone(),
     };
     let log_check = LogConsistencyCheck::new(log.clone()).map_err(vote_read_error)?;
-    let last_leader_term = log_storage::last_leader_term(&log.status(), id).map_err(vote_read_error)?;
-    progress.last_leader_term.store(last_leader_term, Ordering::Relaxed);
-    let applied = *progress.applied.borrow();
     let storage = LogStorage::new(
         log.clone(),
         Arc::new(executor.clone()),
-        skips.clone(),
-        applied,
         progress.metrics.clone(),
     );
-    let committed = log.status().committed.map_or(0, |at| at.index);
-    storage.announce_skip_targets(committed).map_err(|source| Error::Io {
-        what: "could not scan the log for skipped entries".to_owned(),
-        source,
-    })?;
     let mut state_machine = build_state_machine(&parts, storage.clone());
     state_machine.replay_committed().await.map_err(|source| Error::Io {
         what: "could not apply the committed entries".to_owned(),
@@ -488,6 +466,7 @@ async fn start_background_tasks(inner: &Arc<Inner>) {
     tokio::spawn(restart_on_panic("scheduled-statements", move || {
         maintenance::run_scheduled_statements(node.clone())
     }));
+    tokio::spawn(stop_on_panic("write-queue", proposer::run(Arc::downgrade(inner))));
     extensions::enable_if_single_node(inner).await;
 }
 

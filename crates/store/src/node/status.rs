@@ -53,6 +53,9 @@ pub struct NodeStatus {
     pub log_flushes: u64,
     /// The index of the entry that is being applied, and how long it has been running.
     pub applying: Option<(u64, Duration)>,
+    /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
+    /// exactly those entries.
+    pub mispredicted_batches: u64,
     /// Why this node has paused applying entries (e.g. it is out of disk space), or `None` if it has not.
     pub apply_wait_reason: Option<String>,
     /// The index of the entry that is blocked because applying it crashed the process.

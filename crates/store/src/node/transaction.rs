@@ -23,12 +23,11 @@ use std::time::Duration;
 use command::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
 use command::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply,
-    steps_for_timeout,
 };
 use net::BoxFuture;
 use prost::Message;
 use sqlite::limits::MemoryReservation;
-use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, ForkStatementLimits, result_bytes};
+use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, result_bytes};
 use tokio::time::Instant;
 
 use crate::apply::transaction::ABORTED_CODE;
@@ -36,8 +35,9 @@ use crate::database::run_low_priority;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
 use crate::node::write_lock::WriteLockGuard;
+use crate::node::write_queue::{Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
-use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
+use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 /// Estimated memory that each statement uses in addition to its encoded size.
 const STATEMENT_OVERHEAD_BYTES: usize = 200;
@@ -90,6 +90,8 @@ pub struct InteractiveTransaction {
     counters: SessionCounters,
     /// Whether foreign keys are enforced. `None` uses the cluster setting.
     foreign_keys: Option<bool>,
+    /// The client's limit on the execution time of each request. `None` selects the default.
+    execution_timeout: Option<Duration>,
     lock_guard: Option<WriteLockGuard>,
     phase: Phase,
 }
@@ -146,6 +148,7 @@ impl Node {
                 mode,
                 counters,
                 foreign_keys: None,
+execution_timeout: None,
                 lock_guard: None,
                 phase: Phase::NotStarted,
             };
@@ -167,8 +170,8 @@ impl Node {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
-            let proposal = self.make_commit_proposal(entry);
-            self.propose_commit(proposal, None, timeout).await
+            let (reply, _) = self.submit_commit(entry, None, timeout).await;
+            to_commit_outcome(reply)
         })
     }
 
@@ -176,15 +179,18 @@ impl Node {
     /// outcome (leader only). Returns the final outcome in either case. This call is idempotent.
     pub fn abort_transaction(
         &self,
-        mut key: IdempotencyKey,
+        key: IdempotencyKey,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
-        Box::pin(async move {
-            self.set_key_limits(Some(&mut key));
-            let abort = CommandAction::Abort(AbortTransaction { key: Some(key) });
-            let reply = self.propose(Command::new(Some(abort)), timeout).await?;
-            to_commit_outcome(&reply)
-        })
+        Box::pin(async move { to_commit_outcome(self.resolve_key(key, timeout).await) })
+    }
+
+    /// Returns the stored reply of the write with the idempotency key `key` (leader only). If there is none, makes sure
+    /// that such a write never takes effect, and returns a reply with the code [`ABORTED_CODE`].
+    pub fn resolve_key(&self, mut key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+        self.set_key_limits(Some(&mut key));
+        let abort = CommandAction::Abort(AbortTransaction { key: Some(key) });
+        self.propose(Command::new(Some(abort)), timeout)
     }
 
     /// Returns the maximum number of open transactions on this node.
@@ -192,34 +198,44 @@ impl Node {
         self.inner.config.transactions.open_max
     }
 
-    fn make_commit_proposal(&self, mut entry: entry::TransactionCommit) -> Proposal {
-        self.set_key_limits(entry.key.as_mut());
-        entry.clock_us = self.inner.environment.clock.now_us();
-        Proposal::new(Command::new(Some(CommandAction::Transaction(entry))))
-    }
-
-    /// Proposes a COMMIT. Like any write, the COMMIT first waits for the write lock to be released, unless the
+    /// Submits a COMMIT. Like any write, the COMMIT first waits for the write lock to be released, unless the
     /// transaction itself holds the lock through `lock_guard`.
-    async fn propose_commit(
+    async fn submit_commit(
         &self,
-        proposal: Proposal,
+        mut entry: entry::TransactionCommit,
         lock_guard: Option<&WriteLockGuard>,
         timeout: Duration,
-    ) -> Result<CommitOutcome, Error> {
-        self.inner.raft_node.ensure_elected()?;
-        let proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
-        to_commit_outcome(&self.propose_write(proposal, lock_guard, timeout).await?)
+    ) -> Completion {
+        self.set_key_limits(entry.key.as_mut());
+        let options = WriteOptions {
+            execution_time_max: replay_time_max(&entry),
+            ..WriteOptions::default()
+        };
+        let command = Command::new(Some(CommandAction::Transaction(entry)));
+        self.submit_write(command, options, lock_guard, timeout).await
     }
 }
 
-/// Converts the reply of an applied COMMIT or abort entry to its outcome.
-fn to_commit_outcome(reply: &WriteReply) -> Result<CommitOutcome, Error> {
+/// Returns how long replaying a transaction may take.
+pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
+    match entry.timeout_us {
+        0 | u64::MAX => Duration::MAX,
+        us => Duration::from_micros(us),
+    }
+}
+
+/// Converts the result of a COMMIT or abort entry to its outcome.
+fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
+    let reply = reply.map_err(|error| match error.is_discarded_write() {
+        true => Error::TransactionAborted(error.to_string()),
+        false => error,
+    })?;
     let Some(failure) = &reply.error else {
         return Ok(CommitOutcome::Committed(reply.index));
     };
     match failure.code.as_str() {
         CONFLICT_CODE => Ok(CommitOutcome::Conflict),
-        ABORTED_CODE | "skipped" => Ok(CommitOutcome::Aborted),
+        ABORTED_CODE => Ok(CommitOutcome::Aborted),
         "unknown" | "reply_not_kept" => Ok(CommitOutcome::Unknown),
         _ => Err(Error::TransactionAborted(failure.message.clone())),
     }
@@ -231,9 +247,16 @@ impl InteractiveTransaction {
         self.foreign_keys = Some(enabled);
     }
 
+    /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
+    /// [`Node::execution_time_max`].
+    pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
+        self.execution_timeout = timeout;
+    }
+
     /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
-    /// Dropping the returned future before it completes aborts the transaction.
+    /// `timeout` limits the time spent waiting, e.g. for the write lock. Exceeding the execution timeout, or dropping
+    /// the returned future before it completes, aborts the transaction.
     ///
     /// # Errors
     ///
@@ -282,18 +305,16 @@ impl InteractiveTransaction {
             Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
         };
         let sent_count = state.entry.statements.len();
-        let mut cancel = CancelOnDrop(Some(state.fork.handle()));
-        let environment = self.node.inner.environment.clone();
-        let steps_max = steps_for_timeout(deadline.saturating_duration_since(Instant::now()));
-        // Never run the statements directly on the async task, even if the same SQL was fast before. A statement that
-        // ran there could not be canceled when the client disconnects.
-        let executed = run_low_priority(environment.runner, move || {
-            let results = state.run_all(statements, kind, steps_max, &environment)?;
+        let time_max = self.node.execution_time_max(&statements, self.execution_timeout);
+        let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
+        state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
+        let (fork, environment, started_at) = (state.fork.handle(), self.node.inner.environment.clone(), Instant::now());
+        let executed = self.run_in_fork(fork, time_max, move || {
+            let results = state.run_all(statements, kind, &environment)?;
             Ok((state, results))
         });
-        let executed: Result<_, String> = executed.await?;
-        cancel.0 = None;
-        let (mut state, mut results) = executed.map_err(|reason| self.end_with_reason(&reason))?;
+        let (mut state, mut results) = executed.await?;
+        let deadline = deadline + started_at.elapsed();
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
         if self.mode == TransactionMode::Deferred && state.has_written && !state.has_rolled_back {
@@ -347,7 +368,6 @@ impl InteractiveTransaction {
                 .foreign_keys
                 .unwrap_or_else(|| published.enforces_foreign_keys.load(Ordering::Relaxed)),
             counters,
-            steps_max: 0,
         };
         let forks = inner.databases.forks();
         let opened = run_low_priority(inner.environment.runner, move || forks.open(&options)).await?;
@@ -395,18 +415,32 @@ impl InteractiveTransaction {
         if latest.entry.base == state.entry.base {
             return Ok((state, results));
         }
-        let mut cancel = CancelOnDrop(Some(latest.fork.handle()));
-        let replayed = run_low_priority(self.node.inner.environment.runner, move || {
+        latest.entry.timeout_us = state.entry.timeout_us;
+        let replayed = self.run_in_fork(latest.fork.handle(), replay_time_max(&state.entry), move || {
             let results = latest.replay(state.entry.statements, sent_count)?;
             Ok(results.map(|results| (latest, results)))
         });
-        let replayed: Result<_, String> = replayed.await?;
-        cancel.0 = None;
-        let replayed = replayed.map_err(|reason| self.end_with_reason(&reason))?;
-        replayed.ok_or_else(|| {
+        replayed.await?.ok_or_else(|| {
             self.end_with_reason(READ_CONFLICT_REASON);
             Error::TransactionConflict
         })
+    }
+
+    /// Runs `work`, which executes statements in `fork`, for at most `time_max`. Any failure ends the transaction.
+    async fn run_in_fork<T: Send + 'static>(
+        &mut self,
+        fork: ForkHandle,
+        time_max: Duration,
+        work: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, Error> {
+        let mut cancel = CancelOnDrop(Some(fork));
+        // Never run the statements directly on the async task, where they could not be canceled.
+        let running = run_low_priority(self.node.inner.environment.runner, work);
+        let Ok(executed) = tokio::time::timeout(time_max, running).await else {
+            return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
+        };
+        cancel.0 = None;
+        executed?.map_err(|reason| self.end_with_reason(&reason))
     }
 
     /// Ends the transaction and returns an error with the reason.
@@ -450,15 +484,12 @@ impl InteractiveTransaction {
                 Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };
             entry.key = Some(key);
-            let proposal = self.node.make_commit_proposal(entry);
             let lock_guard = self.lock_guard.take();
-            let committed = self
-                .node
-                .propose_commit(proposal.clone(), lock_guard.as_ref(), timeout)
-                .await;
+            let (reply, command) = self.node.submit_commit(entry, lock_guard.as_ref(), timeout).await;
+            let committed = to_commit_outcome(reply);
             match committed.as_ref().map_err(Error::outcome) {
                 Err(WriteOutcome::NotAppended) => {
-                    let command = Arc::unwrap_or_clone(proposal.into_command());
+                    let command = Arc::unwrap_or_clone(command);
                     if let Some(CommandAction::Transaction(entry)) = command.action {
                         self.phase = Phase::Unsent(Box::new(entry));
                     }
@@ -505,7 +536,6 @@ impl TransactionState {
         &mut self,
         statements: Vec<Statement>,
         kind: RequestKind,
-        steps_max: u64,
         environment: &Environment,
     ) -> Result<Vec<StatementResult>, String> {
         let stamped = statements.into_iter().map(|statement| TransactionStatement {
@@ -517,7 +547,7 @@ impl TransactionState {
         });
         let (mut memory, mut bytes) = (MemoryReservation::default(), 0);
         let results = stamped.map(|statement| {
-            let result = self.run_statement(statement, steps_max)?;
+            let result = self.run_statement(statement)?;
             bytes += result_bytes(&result);
             memory.try_set(bytes).map(|()| result)
         });
@@ -534,7 +564,7 @@ impl TransactionState {
         let (mut results, mut memory, mut bytes) = (Vec::new(), MemoryReservation::default(), 0);
         for (position, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
-            let result = self.run_statement(statement, 0)?;
+            let result = self.run_statement(statement)?;
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
             if position >= sent_count {
                 bytes += result_bytes(&result);
@@ -550,7 +580,6 @@ impl TransactionState {
     fn run_statement(
         &mut self,
         mut statement: TransactionStatement,
-        steps_max: u64,
     ) -> Result<StatementResult, String> {
         if self.has_rolled_back {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
@@ -558,8 +587,7 @@ impl TransactionState {
         }
         let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
         let sql = statement.statement.get_or_insert_default();
-        let limits = ForkStatementLimits { steps_max };
-        let executed = self.fork.run(sql, kind, clock_us, seed, limits);
+        let executed = self.fork.run(sql, kind, clock_us, seed);
         let output = executed.map_err(|error| error.to_string())?;
         statement.digest = output.digest.to_vec().into();
         statement.can_skip = output.can_skip;

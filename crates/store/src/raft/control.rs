@@ -292,10 +292,8 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
                 blocked_index: progress.apply_wait.blocked_index(),
                 delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
                 wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
-                last_leader_term: match Arc::strong_count(&progress.proposers) {
-                    1 => progress.last_leader_term.load(Ordering::Relaxed),
-                    _ => u64::MAX,
-                },
+entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
+request_crashes: progress.crash_guard.request_crashes(),
                 ..progress.health.report()
             };
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
@@ -460,7 +458,8 @@ impl From<StateHashesResponse> for HealthReport {
             blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
             delivered: response.delivered,
             wants_changes: response.wants_changes,
-            last_leader_term: response.last_leader_term,
+            entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
+request_crashes: response.request_crashes,
         }
     }
 }
@@ -493,6 +492,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         blocked_index: report.blocked_index.unwrap_or(0),
         delivered: report.delivered,
         wants_changes: report.wants_changes,
-        last_leader_term: report.last_leader_term,
+        entry_memory_max: Some(report.entry_memory_max),
+request_crashes: report.request_crashes,
     }
 }

@@ -12,10 +12,9 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::CommandAction;
 use command::{Position, fault};
 use futures_util::{Stream, StreamExt, stream};
 use log::{Log, LogRecord};
@@ -27,7 +26,6 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::apply::LastApplied;
-use crate::apply::skip::Skips;
 use crate::apply::thread::Executor;
 use crate::member::NodeId;
 use crate::metrics::StoreMetrics;
@@ -55,11 +53,8 @@ pub(crate) struct LogStorage {
     log: Log,
     entry_cache: Arc<EntryCache>,
     database: Arc<dyn DatabaseSync>,
-    skips: Arc<Skips>,
     /// Set if some committed entries could not be applied at startup. See [`Self::withhold_commit_index`].
     is_commit_withheld: Arc<AtomicBool>,
-    /// The index through which the log has been scanned for commands that skip an earlier entry.
-    skips_scanned_through: Arc<AtomicU64>,
     metrics: Arc<StoreMetrics>,
     /// Fault injection: a vote that is not persisted until the next append.
     #[cfg(debug_assertions)]
@@ -67,19 +62,13 @@ pub(crate) struct LogStorage {
 }
 
 impl LogStorage {
-    /// Creates the storage. `applied` is the database's applied index. Entries through that index are not scanned for
-    /// skip commands, because they have already been applied.
     pub(crate) fn new(
         log: Log,
         database: Arc<dyn DatabaseSync>,
-        skips: Arc<Skips>,
-        applied: u64,
         metrics: Arc<StoreMetrics>,
     ) -> Self {
         Self {
-            skips,
             is_commit_withheld: Arc::default(),
-            skips_scanned_through: Arc::new(AtomicU64::new(applied)),
             log,
             entry_cache: Arc::new(EntryCache::default()),
             database,
@@ -87,31 +76,6 @@ impl LogStorage {
             #[cfg(debug_assertions)]
             late_vote: Arc::default(),
         }
-    }
-
-    /// Scans the newly committed entries up to `through` for skip commands, and reports the entries that those commands
-    /// target to the apply thread. The scan cannot wait until the skip commands are applied, because the apply thread
-    /// may be stuck on the entry that has to be skipped.
-    pub(crate) fn announce_skip_targets(&self, through: u64) -> io::Result<()> {
-        let after = self.skips_scanned_through.fetch_max(through, Ordering::AcqRel);
-        if after >= through {
-            return Ok(());
-        }
-        if let Some(skips) = self.entry_cache.skip_targets(after, through) {
-            skips.into_iter().for_each(|index| self.skips.announce(index));
-            return Ok(());
-        }
-        let purged = self.log.status().purged.map_or(0, |at| at.index);
-        let mut next = after.max(purged) + 1;
-        while next <= through {
-            let part = self.read_entries(next, through + 1, APPEND_BYTES_MAX)?;
-            let Some(last) = part.last() else { break };
-            next = last.log_id.index + 1;
-            part.iter()
-                .filter_map(skip_target)
-                .for_each(|index| self.skips.announce(index));
-        }
-        Ok(())
     }
 
     /// Hides the commit index from openraft at startup, because the committed entries cannot be applied yet. openraft
@@ -128,11 +92,6 @@ impl LogStorage {
     /// Returns the latest membership, given the database's `applied` state. See [`last_membership`].
     pub(crate) fn last_membership(&self, applied: &LastApplied) -> io::Result<Option<Membership>> {
         last_membership(&self.log, applied)
-    }
-
-    /// Returns the state that tracks which entries must be skipped.
-    pub(crate) fn skips(&self) -> &Skips {
-        &self.skips
     }
 
     /// Returns the term of the last durable entry, or 0 if there is none.
@@ -265,7 +224,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.log.save_committed(committed.as_ref().map(position));
-        committed.map_or(Ok(()), |id| self.announce_skip_targets(id.index))
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
@@ -365,16 +324,6 @@ pub(crate) async fn append(log: &Log, record: LogRecord) -> io::Result<()> {
 pub(crate) fn voted_term(state: &log::LogStatus) -> io::Result<u64> {
     let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
     Ok(vote.map_or(0, |vote| vote.leader_id.term))
-}
-
-/// Returns the last term in which node `id` may have been the leader. A leader votes for itself, so if the stored vote
-/// is for another node, node `id` cannot have been the leader in that vote's term.
-pub(crate) fn last_leader_term(state: &log::LogStatus, id: NodeId) -> io::Result<u64> {
-    let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
-    Ok(vote.map_or(0, |vote| match vote.leader_id.voted_for == id.0 {
-        true => vote.leader_id.term,
-        false => vote.leader_id.term.saturating_sub(1),
-    }))
 }
 
 /// Returns a node's latest membership, committed or not. This is the last membership among the unapplied log entries
@@ -543,29 +492,6 @@ impl EntryCache {
         Some(entries)
     }
 
-    /// Returns the targets of the skip commands in `after + 1..=through`, or `None` if that range is not fully cached.
-    fn skip_targets(&self, after: u64, through: u64) -> Option<Vec<u64>> {
-        let state = self.state.lock();
-        let first = state.entries.front()?.log_id.index;
-        let last = state.entries.back()?.log_id.index;
-        let offset = usize::try_from((after + 1).checked_sub(first)?).ok()?;
-        (last >= through).then(|| {
-            let committed = state.entries.iter().skip(offset);
-            let committed = committed.take_while(|entry| entry.log_id.index <= through);
-            committed.filter_map(skip_target).collect()
-        })
-    }
-}
-
-/// If `entry` is a skip command, returns the index of the entry to skip.
-fn skip_target(entry: &RaftEntry) -> Option<u64> {
-    let EntryPayload::Normal(proposal) = &entry.payload else {
-        return None;
-    };
-    let Some(CommandAction::Skip(skip)) = &proposal.command().action else {
-        return None;
-    };
-    Some(skip.index)
 }
 
 /// Estimates an entry's memory use as twice its size, to cover both the encoded and the decoded form.

@@ -14,6 +14,7 @@ use openraft::raft::{
 };
 use prost::Message;
 
+use crate::environment::crash_guard::RequestCrash;
 use crate::apply::changes::transfer::ChangesChunk;
 use crate::health::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
@@ -221,9 +222,12 @@ pub(crate) struct StateHashesResponse {
     /// True if the node needs row changes to be captured. See [`HealthReport::wants_changes`].
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
-    /// See [`HealthReport::last_leader_term`].
-    #[prost(uint64, tag = "13")]
-    pub last_leader_term: u64,
+    /// See [`HealthReport::entry_memory_max`].
+    #[prost(int64, optional, tag = "20")]
+    pub entry_memory_max: Option<i64>,
+    /// See [`HealthReport::request_crashes`].
+    #[prost(message, repeated, tag = "21")]
+    pub request_crashes: Vec<RequestCrash>,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

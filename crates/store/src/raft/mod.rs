@@ -26,11 +26,13 @@ pub(crate) mod snapshot;
 pub(crate) mod state_machine;
 
 use std::io;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::fault;
+use command::request::WriteReply;
+use command::{Position, fault};
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
 use openraft::type_config::alias::WatchReceiverOf;
@@ -50,7 +52,7 @@ use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::messages::StreamHeader;
 use crate::raft::network::{AddressBook, PeerDialer};
 use crate::raft::progress::{ApplyRetryMode, NodeProgress};
-use crate::raft::proposal::{AppendRequest, Proposal, ProposalPermit, ProposalReply, ReplySender, TypeConfig};
+use crate::raft::proposal::{AppendRequest, Proposal, TypeConfig, position};
 use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
 use crate::raft::state_machine::StateMachine;
 
@@ -58,6 +60,9 @@ use crate::raft::state_machine::StateMachine;
 mod tests;
 
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
+/// For each proposal of a batch, in order: its log position and reply once it is applied, or the reason why it failed.
+/// The stream ends early if Raft stops.
+pub(crate) type ProposalResults = BoxStream<'static, Result<(Position, WriteReply), Error>>;
 pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 
 /// Number of election timeouts without contact after which a follower presumes that the leader has failed. The leader's
@@ -500,48 +505,22 @@ impl RaftNode {
         }
     }
 
-    /// Proposes a command and waits until it is applied. `enqueue_timeout` limits only the wait to enter openraft's
-    /// queue.
-    ///
-    /// # Errors
-    ///
-    /// See [`crate::node::Node::write`].
-    pub(crate) async fn propose(
-        &self,
-        proposal: Proposal,
-        permit: ProposalPermit,
-        enqueue_timeout: Duration,
-    ) -> Result<ProposalReply, Error> {
-        let (sender, reply) = ReplySender::new(permit);
-        let queued = pin!(self.raft.client_write_ff(proposal, Some(sender)));
-        // On timeout, the proposal is dropped along with this future, so it is never appended.
-        let queued = tokio::time::timeout(enqueue_timeout, queued)
-            .await
-            .map_err(|_| Error::EnqueueTimeout)?;
-        queued.map_err(|error| convert_fatal_error(&error))?;
-        fault!(
-            AckBeforeMajority,
-            if is_reply_late(&reply).await {
-                return Ok(ProposalReply::default());
+    /// Proposes a batch. Raft either appends all proposals as consecutive entries or rejects them all, which
+    /// [`command::entry::Command::executed_at`] relies on. If this future is dropped, nothing is appended.
+    pub(crate) async fn propose_batch(&self, proposals: Vec<Proposal>) -> ProposalResults {
+        let Ok(results) = self.raft.client_write_many(proposals).await else {
+            return stream::empty().boxed();
+        };
+        let metrics = self.progress.metrics.clone();
+        let converted = results.map(move |result| {
+            let result = result.map_err(|error| convert_fatal_error(&error))?;
+            let written = result.map_err(|error| convert_write_error(RaftError::APIError(error)))?;
+            if let Some(applied_at) = written.response.applied_at {
+                metrics.reply.observe(applied_at.elapsed());
             }
-        );
-        let reply = reply.await.map(|(reply, at)| {
-            self.progress.metrics.reply.observe(at.elapsed());
-            reply
+            Ok((position(&written.log_id), written.response.reply))
         });
-        match reply {
-            Ok(Ok(response)) => {
-                let mut reply = response.data;
-                reply.0.index = response.log_id.index;
-                Ok(reply)
-            }
-            Ok(Err(error)) => Err(convert_write_error(RaftError::APIError(error))),
-            // The sender was dropped. Either Raft stopped before the proposal was applied, or this node has entered
-            // quarantine and no longer applies entries.
-            Err(_) => Err(self.attribute_to_quarantine(Error::Stopped(
-                "this node stopped before it could respond; the write may or may not take effect".to_owned(),
-            ))),
-        }
+        converted.boxed()
     }
 
     /// Converts [`Error::Stopped`] to [`Error::QuarantinedDuringWrite`] if an appended entry got no reply because this
@@ -663,16 +642,4 @@ pub(crate) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<
         name: record.name.clone(),
         address: record.address.clone(),
     })
-}
-
-/// Waits up to 20 ms for a reply, and returns true if none arrives. Used for fault injection.
-#[cfg(debug_assertions)]
-async fn is_reply_late<T>(reply: &tokio::sync::oneshot::Receiver<T>) -> bool {
-    for _ in 0..20 {
-        if !reply.is_empty() {
-            return false;
-        }
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-    reply.is_empty()
 }

@@ -12,8 +12,10 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 
 use crate::apply::PublishedState;
-use crate::apply::skip::Skips;
+use crate::database::Databases;
+use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
+use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::metrics::StoreMetrics;
 
@@ -26,6 +28,11 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
+
+/// The hint for a node whose database is corrupt when there is no other voter to resync from.
+const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
+     run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
+     see docs/operations/disaster-recovery.md";
 
 /// State that the state machine publishes to the rest of the node.
 pub(crate) struct NodeProgress {
@@ -49,11 +56,7 @@ pub(crate) struct NodeProgress {
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
-    /// The last term in which this node may have been the leader before this process started.
-    pub last_leader_term: AtomicU64,
-    /// Counts the clients that are waiting for the reply to a proposal. Each such client holds a clone of this `Arc`,
-    /// so a reference count above 1 means that at least one client is waiting.
-    pub proposers: Arc<()>,
+    pub crash_guard: Arc<CrashGuard>,
     pub metrics: Arc<StoreMetrics>,
     /// Divergence detection and quarantine state.
     pub health: Arc<ReplicaHealth>,
@@ -64,7 +67,7 @@ pub(crate) struct NodeProgress {
 }
 
 impl NodeProgress {
-    pub(crate) fn new(health: ReplicaHealth, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(health: ReplicaHealth, clock: Arc<dyn Clock>, crash_guard: Arc<CrashGuard>) -> Self {
         let applied = 0;
         Self {
             applied: watch::Sender::new(applied),
@@ -76,8 +79,7 @@ impl NodeProgress {
             retain_from: AtomicU64::new(0),
             transfers: Mutex::new((0, None)),
             received_index: AtomicU64::new(applied),
-            last_leader_term: AtomicU64::new(0),
-            proposers: Arc::default(),
+crash_guard,
             metrics: Arc::default(),
             health: Arc::new(health),
             apply_status: PublishedState {
@@ -89,6 +91,8 @@ impl NodeProgress {
                 cdc_delivered_index: Arc::default(),
                 captures_changes: Arc::default(),
                 wants_changes: Arc::default(),
+ applying: Arc::default(),
+ mispredicted_batches: Arc::default(),
             },
             apply_wait: ApplyWait::default(),
         }
@@ -128,6 +132,29 @@ impl NodeProgress {
             }
             newer
         });
+    }
+
+    /// Handles a failure of the write connection. Enters quarantine if the database is corrupt and another voter can
+    /// supply a copy.
+    ///
+    /// # Errors
+    ///
+    /// Otherwise returns the reason with which the caller must stop the node (invariant D4).
+    pub(crate) fn quarantine_if_corrupt(
+        &self,
+        error: &sqlite::Error,
+        databases: &Databases,
+        has_other_voters: bool,
+    ) -> Result<(), String> {
+        let reason = format!("apply: {}", error_chain(error));
+        if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
+            return Err(reason);
+        }
+        if !has_other_voters {
+            return Err(format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"));
+        }
+        self.health.quarantine.enter(databases.current().number(), &reason);
+        Ok(())
     }
 
     /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.
@@ -255,14 +282,12 @@ impl ApplyWait {
     }
 
     /// Waits before retrying the entry at `index`, which failed with `error`. Returns false if the entry must not be
-    /// retried because the node is starting or shutting down. An operator can end the wait by skipping or retrying the
-    /// entry.
+    /// retried because the node is starting or shutting down.
     pub(super) async fn wait_before_retry(
         &self,
         backoff: &mut RetryBackoff,
         error: &sqlite::Error,
         index: u64,
-        skips: &Skips,
     ) -> bool {
         self.record_pause(error, index);
         // An attempt that ran for a long time has probably written a lot of data. Wait at least as long as the attempt
@@ -273,7 +298,7 @@ impl ApplyWait {
         let should_retry = tokio::select! {
             biased;
             _ = retry_mode.wait_for(|retry_mode| *retry_mode != ApplyRetryMode::Running) => false,
-            () = sleep_or_await_skip(delay, index, skips) => true,
+            () = tokio::time::sleep(delay) => true,
             () = self.retry.notified() => true,
         };
         backoff.attempt_started = Instant::now();
@@ -288,16 +313,6 @@ impl ApplyWait {
     }
 }
 
-/// Sleeps for `delay` or until the set of skipped entries changes, then waits for any pending decision to skip the
-/// entry at `index`.
-async fn sleep_or_await_skip(delay: Duration, index: u64, skips: &Skips) {
-    tokio::select! {
-        () = tokio::time::sleep(delay) => {}
-        () = skips.wait_for_change() => {}
-    }
-    skips.wait_for_decision(index).await;
-}
-
 /// Explains to an operator why apply is paused at `index`, and how to resume it.
 fn describe_pause(error: &sqlite::Error, index: u64) -> String {
     let cause = std::error::Error::source(error).map_or_else(String::new, |cause| format!(": {cause}"));
@@ -309,21 +324,18 @@ fn describe_pause(error: &sqlite::Error, index: u64) -> String {
     if let sqlite::Error::OutOfMemory(_) = error {
         return format!(
             "entry {index} and all later writes are waiting: {error}; this node will resync automatically once \
-             another voter has applied the entry; if no voter can apply it, the leader will eventually skip the \
-             entry"
+             another voter has applied the entry; otherwise restart this node with more memory"
         );
     }
     if let sqlite::Error::EntryBlocked { .. } = error {
         return format!(
             "entry {index} is blocked and all later writes are waiting: {error}; this node will resync \
-             automatically once another voter has applied the entry; otherwise upgrade this node, give it more \
-             memory, retry with /quorlite/retry?index={index} on this node, or skip the entry with \
-             /quorlite/skip?index={index}"
+             automatically once another voter has applied the entry; otherwise restart this node to try again, after \
+             upgrading it or giving it more memory; see docs/operations/troubleshooting.md"
         );
     }
     format!(
         "entry {index} and all later writes are waiting: {error}{cause}; free some disk space for the data \
-         directory or give this node more memory, or, if the entry itself is too large, skip it with \
-         /quorlite/skip?index={index}"
+         directory or give this node more memory"
     )
 }

@@ -13,7 +13,8 @@ use command::request::WriteReply;
 use openraft::OptionalSend;
 use openraft::impls::leader_id_std;
 use openraft::storage::ApplyResponder;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use prost::Message;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::error::Error;
@@ -25,11 +26,6 @@ pub(crate) use openraft::EntryPayload;
 #[cfg(test)]
 mod tests;
 
-/// Maximum age of a proposal's timestamp, in microseconds. A proposal that has waited longer gets a new timestamp
-/// before it is appended. The value is half of the amount by which write timestamps may go backward
-/// (`sqlite::clock::SKEW_MAX_US`).
-const TIMESTAMP_AGE_MAX_US: i64 = sqlite::clock::SKEW_MAX_US / 2;
-
 /// Maximum [`Proposal::size`]. A limit is needed because an entry is always read, sent and applied as a whole.
 pub(crate) const COMMAND_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -40,10 +36,6 @@ const PROPOSALS_BYTES_MAX: usize = 2 * COMMAND_BYTES_MAX;
 /// Fixed cost that is charged for each proposal in addition to its size. This limits the number of small pending
 /// proposals to what the node can apply in about 200 ms at full throughput.
 const PROPOSAL_OVERHEAD_BYTES: usize = 8 * 1024;
-
-/// Number of slots that are reserved for small proposals such as skip requests. An operator can therefore still skip a
-/// stuck entry when the writes queued behind it have used up the budget.
-const RESERVED_SLOTS: usize = 64;
 
 /// A command and its encoding. The code that logs, replicates and applies the command shares both forms, which avoids
 /// repeated encoding and decoding.
@@ -57,13 +49,12 @@ pub(crate) struct Proposal {
 }
 
 impl Proposal {
-    /// Encodes a command.
-    pub(crate) fn new(command: Command) -> Self {
-        let bytes = codec::encode_command(&command);
+    /// Encodes a command that was submitted at `proposed_at`.
+    pub(crate) fn new(command: Arc<Command>, proposed_at: Instant) -> Self {
         Self {
-            bytes,
-            command: Arc::new(command),
-            proposed_at: Some(Instant::now()),
+            bytes: codec::encode_command(&command),
+            command,
+            proposed_at: Some(proposed_at),
         }
     }
 
@@ -73,21 +64,6 @@ impl Proposal {
             bytes,
             command: Arc::new(command),
             proposed_at: None,
-        }
-    }
-
-    /// Replaces the command's timestamp with `clock_us` if the timestamp is too old. Writes with later timestamps may
-    /// have been appended while this command waited, and time should not go backward in the log.
-    pub(crate) fn refresh_timestamp_if_stale(self, clock_us: i64) -> Self {
-        let is_stale = |stamp_us: i64| clock_us.saturating_sub(stamp_us) > TIMESTAMP_AGE_MAX_US;
-        if !self.command.clock_us().is_some_and(is_stale) {
-            return self;
-        }
-        let mut command = Arc::unwrap_or_clone(self.command);
-        command.set_clock_us(clock_us);
-        Self {
-            proposed_at: self.proposed_at,
-            ..Self::new(command)
         }
     }
 
@@ -117,9 +93,11 @@ impl Proposal {
         &self.command
     }
 
-    pub(crate) fn into_command(self) -> Arc<Command> {
-        self.command
-    }
+}
+
+/// Returns [`Proposal::size`] for a command that is not encoded yet, to within a few bytes.
+pub(crate) fn command_size(command: &Command) -> usize {
+    command.encoded_len() + command.overhead_bytes()
 }
 
 /// Compares the commands, ignoring when they were proposed.
@@ -141,19 +119,10 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// Limits the total size and number of proposals that have not been applied yet (invariant D12).
-///
-/// ```text
-///  write ──► permit ──► Raft queue ──► log queue ──► peers ──► apply ──► reply
-///             └──────── held until the entry is applied or discarded ──┘
-/// ```
-///
-/// The permit is owned by openraft rather than by the waiting client, because a proposal stays in the queue when its
-/// client disconnects.
+/// Limits the total size and number of the requests in the write queue (invariant D12).
 #[derive(Debug)]
 pub(crate) struct ProposalBudget {
     free: Arc<Semaphore>,
-    reserved: Arc<Semaphore>,
     acquired_count: AtomicU64,
 }
 
@@ -167,7 +136,6 @@ impl ProposalBudget {
     pub(crate) fn new() -> Self {
         Self {
             free: Arc::new(Semaphore::new(PROPOSALS_BYTES_MAX)),
-            reserved: Arc::new(Semaphore::new(RESERVED_SLOTS)),
             acquired_count: AtomicU64::new(0),
         }
     }
@@ -194,18 +162,6 @@ impl ProposalBudget {
         Ok(permit)
     }
 
-    /// Acquires one of the reserved slots for a small proposal, regardless of other pending proposals.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Overloaded`] if all reserved slots are in use.
-    pub(crate) fn try_acquire_reserved(&self) -> Result<ProposalPermit, Error> {
-        let acquired = self.reserved.clone().try_acquire_owned();
-        acquired
-            .map(|acquired| ProposalPermit { _permit: acquired })
-            .map_err(|_| Error::Overloaded("too many skip requests in progress; try again later"))
-    }
-
     /// Returns the total number of permits granted by [`Self::try_acquire`]. A caller can compare two readings to find
     /// out whether other clients are also writing.
     pub(crate) fn acquired_count(&self) -> u64 {
@@ -213,38 +169,17 @@ impl ProposalBudget {
     }
 }
 
-/// Sends the reply to a proposal, together with the time at which the reply was sent (for the latency metrics). It also
-/// owns the proposal's permit. openraft keeps this sender until the entry is applied, even if the client has dropped
-/// the receiver.
-pub(crate) struct ReplySender<T> {
-    sender: oneshot::Sender<(T, Instant)>,
-    _permit: ProposalPermit,
-}
-
-impl<T> ReplySender<T> {
-    pub(crate) fn new(permit: ProposalPermit) -> (Self, oneshot::Receiver<(T, Instant)>) {
-        let (tx, receiver) = oneshot::channel();
-        let sender = Self {
-            sender: tx,
-            _permit: permit,
-        };
-        (sender, receiver)
-    }
-}
-
-impl<T: Send + 'static> openraft::raft::responder::Responder<TypeConfig, T> for ReplySender<T> {
-    fn on_complete(self, result: T) {
-        let _ = self.sender.send((result, Instant::now()));
-    }
-}
-
-/// Wraps the reply that the state machine sends through openraft to the waiting client.
+/// The reply that the state machine sends through openraft to the proposer.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct ProposalReply(pub WriteReply);
+pub(crate) struct ProposalReply {
+    pub reply: WriteReply,
+    /// When the entry was committed in SQLite, for the latency metrics.
+    pub applied_at: Option<Instant>,
+}
 
 impl fmt::Display for ProposalReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "reply for entry {}", self.0.index)
+        write!(f, "reply for entry {}", self.reply.index)
     }
 }
 
@@ -268,7 +203,6 @@ pub(crate) struct MemberRecord {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TypeConfig;
 
-// Implemented by hand, because openraft's macro cannot set `Responder`.
 impl openraft::RaftTypeConfig for TypeConfig {
     type D = Proposal;
     type R = ProposalReply;
@@ -281,7 +215,7 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Entry = openraft::Entry<<Self::LeaderId as openraft::vote::RaftLeaderId>::Committed, Self::Payload>;
     type AsyncRuntime = BatchingRuntime;
     type Responder<T>
-        = ReplySender<T>
+        = openraft::impls::ProgressResponder<Self, T>
     where
         T: OptionalSend + 'static;
     type Batch<T>

@@ -47,11 +47,6 @@ use crate::raft::proposal::{
 use crate::raft::snapshot::{self, Snapshot, SnapshotData};
 use crate::raft::{codec, membership};
 
-/// The hint for a node whose database is corrupt when there is no other voter to resync from.
-const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
-     run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
-     see docs/operations/disaster-recovery.md";
-
 /// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs
 /// a savepoint.
 pub(crate) const BATCH_ENTRIES_MAX: usize = 128;
@@ -189,21 +184,14 @@ impl StateMachine {
             }
             batch = failed_batch.rest;
             let next = batch.entries.first().map_or(0, |entry| entry.position.index);
-            let skips = self.entry_source.log.skips();
             // Attribute the failure to the entry that was running, which may not be the first one in the batch.
-            let index = skips.running_entry().map_or(next, |(index, _)| index);
+            let applying = &self.progress.apply_status.applying;
+            let (index, _) = *applying.lock().get_or_insert((next, Instant::now()));
             if wait.retry_mode() == ApplyRetryMode::Starting {
                 wait.record_pause(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));
             }
-            // Waiting does not help if no voter has enough memory for the entry. Such an entry therefore gets a time
-            // limit, after which the leader may skip it.
-            let is_out_of_memory = matches!(failed_batch.error, sqlite::Error::OutOfMemory(_));
-            let entry_time_max = self.databases.options().limits.entry_time_max;
-            skips.mark_waiting(index, is_out_of_memory.then_some(entry_time_max));
-            let should_retry = wait
-                .wait_before_retry(&mut backoff, &failed_batch.error, index, skips)
-                .await;
+            let should_retry = wait.wait_before_retry(&mut backoff, &failed_batch.error, index).await;
             if !should_retry || self.progress.health.quarantine.is_active() {
                 // The batch will be applied after a restart, or a resync will replace the database.
                 return Ok(());
@@ -211,22 +199,10 @@ impl StateMachine {
         }
     }
 
-    /// Makes one attempt to apply a batch, on the current task if possible and on the apply thread otherwise. On
-    /// success, returns the entries that are not applied yet. Entries remain if the batch was ended early, e.g. because
-    /// its replies became too large.
+    /// Makes one attempt to apply a batch. On success, returns the entries that are not applied yet. Entries remain if
+    /// the batch was ended early, e.g. because its replies became too large.
     async fn try_apply_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let progress = self.progress.clone();
-        let inline = self.executor.try_run_inline(|applier| {
-            let applied = applier.try_apply_inline(&batch.entries);
-            applied.map_err(|error| (error, applier.applied())).transpose()
-        });
-        if let Some(applied) = inline.flatten() {
-            let (replies, applied) = match applied {
-                Ok(replies) => (replies, Ok(())),
-                Err(failed) => (Vec::new(), Err(failed)),
-            };
-            return Ok(batch.reply_to_clients(replies, applied, &progress, committed));
-        }
         let applied = self.executor.run(move |applier| {
             let mut replies = Vec::with_capacity(batch.entries.len());
             let applied = applier.apply_prefix(&batch.entries, &mut replies);
@@ -248,30 +224,18 @@ impl StateMachine {
         result
     }
 
-    /// Handles an error that prevents this node from applying further entries. The node enters quarantine if its
-    /// database is corrupt and it can resync from another voter. Otherwise it stops (invariant D4).
+    /// Handles an error that prevents this node from applying further entries (invariant D4).
     fn quarantine_or_stop(&self, error: sqlite::Error, applied: &LastApplied) -> io::Result<()> {
-        let reason = format!("apply: {}", error_chain(&error));
-        let is_corrupt = matches!(error, sqlite::Error::CorruptDatabase { .. });
         // Use the latest membership in the log. The failed entry may be an old one that is being replayed, so the
         // membership at that entry may be out of date.
-        let has_other_voters = |last| membership::has_other_voters(&last, self.entry_source.id);
-        if is_corrupt
-            && self
-                .entry_source
-                .log
-                .last_membership(applied)?
-                .is_some_and(has_other_voters)
-        {
-            let generation = self.databases.current().number();
-            self.progress.health.quarantine.enter(generation, &reason);
-            return Ok(());
-        }
-        self.progress.stop(match is_corrupt {
-            true => format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"),
-            false => reason,
-        });
-        Err(io::Error::other(error))
+        let last = self.entry_source.log.last_membership(applied).unwrap_or_default();
+        let has_other_voters = last.is_some_and(|last| membership::has_other_voters(&last, self.entry_source.id));
+        let progress = &self.progress;
+        let quarantined = progress.quarantine_if_corrupt(&error, &self.databases, has_other_voters);
+        quarantined.map_err(|reason| {
+            progress.stop(reason);
+            io::Error::other(error)
+        })
     }
 
     /// Completes a resync. Switches to a database from the leader that includes all entries through `at`, then applies
@@ -509,10 +473,13 @@ fn requests_verification(entry: &RaftEntry) -> bool {
     matches!(command_action(entry), Some(CommandAction::Verify(_)))
 }
 
-fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
+/// Returns the action of `entry`, or `None` if the entry has no effect.
+pub(crate) fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
     match &entry.payload {
-        EntryPayload::Blank | EntryPayload::Membership(_) => None,
-        EntryPayload::Normal(proposal) => proposal.command().action.as_ref(),
+        EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
+            proposal.command().action.as_ref()
+        }
+        EntryPayload::Blank | EntryPayload::Membership(_) | EntryPayload::Normal(_) => None,
     }
 }
 
@@ -563,9 +530,10 @@ impl Batch {
             progress.metrics.record_apply(done, committed);
             progress.applied.send_replace(last.position.index);
         }
+        let applied_at = Some(Instant::now());
         for (responder, reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {
-                responder.send(ProposalReply(reply));
+                responder.send(ProposalReply { reply, applied_at });
             }
         }
         match applied {
@@ -579,11 +547,14 @@ impl Batch {
     }
 }
 
-/// Converts a Raft log entry to the form that the [`apply`] module expects.
+/// Converts a Raft log entry to the form that the [`apply`] module expects. A command that is not at the position
+/// for which the leader executed it becomes a blank entry.
 pub(crate) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
-        EntryPayload::Blank => EntryBody::Blank,
-        EntryPayload::Normal(proposal) => EntryBody::Command(proposal.command().clone()),
+        EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
+            EntryBody::Command(proposal.command().clone())
+        }
+        EntryPayload::Blank | EntryPayload::Normal(_) => EntryBody::Blank,
         EntryPayload::Membership(membership) => {
             EntryBody::Membership(codec::encode_stored_membership(membership, &entry.log_id))
         }

@@ -5,7 +5,6 @@ mod entry_cache;
 mod log_check;
 mod members;
 mod pipeline;
-mod reply_sender;
 mod settings;
 mod snapshot;
 mod suite;

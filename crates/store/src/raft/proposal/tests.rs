@@ -34,13 +34,3 @@ fn number_of_small_proposals_is_limited() {
         "rejected proposals are not counted"
     );
 }
-
-#[test]
-fn reserved_slots_remain_when_the_budget_is_exhausted() {
-    let budget = ProposalBudget::new();
-    let _writes: Vec<ProposalPermit> = std::iter::from_fn(|| budget.try_acquire(1).ok()).collect();
-    let reserved: Vec<ProposalPermit> = std::iter::from_fn(|| budget.try_acquire_reserved().ok()).collect();
-    assert!((1..1000).contains(&reserved.len()), "{}", reserved.len());
-    drop(reserved);
-    budget.try_acquire_reserved().expect("the permits were released");
-}

@@ -1,0 +1,239 @@
+//! Executes the next batch of the write queue, on the apply thread.
+//!
+//! An interrupt or an exhausted resource makes SQLite roll back the whole transaction, including the earlier requests
+//! of the batch. A request is therefore allowed to be slow or to fail only as the first request of a batch. For
+//! example, if the third request turns out to be slow, it is interrupted, the first two are executed again and
+//! proposed, and the third starts the next batch. A slow request ends its batch, so it is never executed twice.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use command::entry::{Command, CommandAction};
+use command::{Position, fault};
+use sqlite::Interrupt;
+use tokio::time::Instant;
+
+use crate::apply::open_batch::{BatchStep, Batching};
+use crate::apply::{Applier, Entry, EntryBody};
+use crate::environment::crash_guard::RequestFingerprint;
+use crate::environment::{Environment, Runner};
+use crate::error::{Error, error_chain};
+use crate::node::write_queue::{Phase, RunningRequest, Ticket, WriteQueue};
+use crate::raft::state_machine::BATCH_ENTRIES_MAX;
+
+/// A batch takes no further requests after it has executed for this long.
+const BATCH_TIME_MAX: Duration = Duration::from_millis(5);
+
+/// How long a request may delay the earlier requests of its batch.
+const SHARED_REQUEST_TIME_MAX: Duration = Duration::from_millis(50);
+
+/// Maximum size of a batch of several requests. The batch fits in one append request, so that Raft commits it at once.
+const BATCH_BYTES_MAX: usize = 192 * 1024;
+
+/// In the simulator, one in this many requests is interrupted for delaying the earlier requests of its batch.
+const SIMULATED_PREEMPTION_ODDS: u64 = 16;
+
+/// A request that is ready to be proposed.
+pub(super) struct BatchItem {
+    pub ticket: Ticket,
+    pub command: Arc<Command>,
+    pub position: Position,
+    pub submitted_at: Instant,
+}
+
+/// Builds one batch.
+pub(super) struct BatchBuilder {
+    pub queue: Arc<WriteQueue>,
+    pub environment: Environment,
+    pub term: u64,
+    /// Free disk space above the watermark, in bytes.
+    pub disk_headroom_bytes: u64,
+}
+
+/// Why the transaction of a batch must be rolled back.
+enum BatchAbort {
+    /// The last request was interrupted or needs a transaction of its own, and will run again.
+    Preempted,
+    /// The last request fails with this error.
+    Failed(Error),
+}
+
+impl BatchBuilder {
+    /// Executes waiting requests, and returns them in log order. Completes the requests that fail. The result is empty
+    /// if the first request failed.
+    ///
+    /// # Errors
+    ///
+    /// Returns a failure of this node, as [`Applier::apply`] does. No request has had any effect.
+    pub(super) fn build(&self, applier: &mut Applier) -> Result<Vec<BatchItem>, sqlite::Error> {
+        let mut count_max = BATCH_ENTRIES_MAX;
+        loop {
+            applier.discard_open_batch()?;
+            let mut items = Vec::new();
+            let filled = self.fill(applier, &mut items, count_max);
+            self.environment.crash_guard.clear();
+            if let Ok(None) = filled {
+                return Ok(items);
+            }
+            {
+                let mut state = self.queue.state.lock();
+                state.requeue(items.iter().map(|item| item.ticket));
+                // Blame a request only if it ran alone, because earlier requests also use memory and disk space.
+                if let (Some(BatchAbort::Failed(error)), [only]) = (filled?, &items[..]) {
+                    state.complete(only.ticket, Err(error));
+                }
+            }
+            count_max = items.len().saturating_sub(1);
+        }
+    }
+
+    /// Appends up to `count_max` requests to `items` and executes them. Stops at the first request that aborts the
+    /// batch.
+    fn fill(
+        &self,
+        applier: &mut Applier,
+        items: &mut Vec<BatchItem>,
+        count_max: usize,
+    ) -> Result<Option<BatchAbort>, sqlite::Error> {
+        let (started_at, interrupt) = (Instant::now(), applier.interrupt_handle());
+        let mut bytes = 0;
+        while items.len() < count_max
+            && let Some(position) = applier.next_position(self.term)
+            && let Some(item) = self.start_next(position, &interrupt, &mut bytes)
+        {
+            let step = self.execute(applier, &item);
+            let interrupted = self.finish_running(position);
+            items.push(item);
+            // After an interrupt, SQLite may report any error.
+            if interrupted.is_some() {
+                return Ok(interrupted);
+            }
+            match step {
+                Ok(BatchStep::Executed) if started_at.elapsed() < BATCH_TIME_MAX => {}
+                Ok(BatchStep::Executed | BatchStep::ExecutedLast) => break,
+                Ok(BatchStep::NeedsEmptyBatch) => return Ok(Some(BatchAbort::Preempted)),
+                Err(error) => return abort_unless_fatal(error),
+            }
+        }
+        match applier.suspend_open_batch() {
+            Ok(()) => Ok(None),
+            Err(error) => abort_unless_fatal(error.into()),
+        }
+    }
+
+    /// Marks the next request as running, unless it does not fit in a batch that already has `bytes` bytes.
+    fn start_next(&self, position: Position, interrupt: &Interrupt, bytes: &mut usize) -> Option<BatchItem> {
+        let mut state = self.queue.state.lock();
+        let ticket = state.peek()?;
+        let request = state.requests.get_mut(&ticket)?;
+        let is_first = *bytes == 0;
+        let is_shared = Batching::for_command(&request.command) == Batching::Shared;
+        *bytes += request.bytes;
+        if !is_first && (!is_shared || *bytes > BATCH_BYTES_MAX) {
+            return None;
+        }
+        let command = Arc::make_mut(&mut request.command);
+        command.executed_at = Some(position);
+        command.set_clock_us(self.environment.clock.now_us());
+        request.phase = Phase::Running;
+        let item = BatchItem {
+            ticket,
+            command: request.command.clone(),
+            position,
+            submitted_at: request.submitted_at,
+        };
+        let time_max = request.options.execution_time_max;
+        let running = RunningRequest {
+            ticket,
+            interrupt: interrupt.clone(),
+            started_at: Instant::now(),
+            time_max: if is_first { time_max } else { time_max.min(SHARED_REQUEST_TIME_MAX) },
+            is_preemptible: !is_first,
+        };
+        if self.environment.runner == Runner::Inline {
+            interrupt.request_after(self.simulated_polls_max(&running));
+        }
+        state.running = Some(running);
+        state.advance_past(ticket);
+        Some(item)
+    }
+
+    /// Virtual time does not pass inside a statement, so the simulator counts each [`Interrupt::poll`] as a
+    /// millisecond.
+    fn simulated_polls_max(&self, running: &RunningRequest) -> u32 {
+        if running.is_preemptible && self.environment.random.next().is_multiple_of(SIMULATED_PREEMPTION_ODDS) {
+            return 1;
+        }
+        u32::try_from(running.time_max.as_millis()).unwrap_or(u32::MAX).max(1)
+    }
+
+    fn execute(&self, applier: &mut Applier, item: &BatchItem) -> Result<BatchStep, Error> {
+        let batching = Batching::for_command(&item.command);
+        fault!(ProposeWithoutExecuting, let batching = Batching::Unexecuted);
+        if batching == Batching::Unexecuted {
+            if matches!(item.command.action, Some(CommandAction::Write(_))) {
+                self.check_space_for_vacuum(applier)?;
+            }
+            return Ok(BatchStep::ExecutedLast);
+        }
+        let guard = &self.environment.crash_guard;
+        let fingerprint = RequestFingerprint::new(&item.command);
+        guard.begin_request(fingerprint, self.environment.clock.as_ref())?;
+        let entry = Entry {
+            position: item.position,
+            body: EntryBody::Command(item.command.clone()),
+        };
+        let step = applier.execute_ahead(entry, self.queue.quorum_memory_bytes.load(Ordering::Relaxed))?;
+        applier.interrupt_handle().poll();
+        Ok(match batching {
+            Batching::Shared => step,
+            Batching::Alone | Batching::Unexecuted => BatchStep::ExecutedLast,
+        })
+    }
+
+    /// VACUUM cannot be tried first. It builds a temporary copy of the database, and then writes that copy to the WAL.
+    fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
+        let (needed, available) = (2 * applier.used_bytes()?, self.disk_headroom_bytes);
+        if needed <= available {
+            return Ok(());
+        }
+        Err(Error::WriteTooExpensive(format!(
+            "VACUUM needs {needed} bytes of free disk space, but only {available} are available"
+        )))
+    }
+
+    /// Ends the running request. Returns the consequence if the request was interrupted.
+    fn finish_running(&self, position: Position) -> Option<BatchAbort> {
+        // Interrupts are requested only under this lock and while `running` is set, so none can reach a later request.
+        let mut state = self.queue.state.lock();
+        let running = state.running.take()?;
+        let is_interrupted = running.interrupt.is_requested();
+        running.interrupt.clear();
+        if is_interrupted {
+            return Some(match running.is_preemptible {
+                true => BatchAbort::Preempted,
+                false => BatchAbort::Failed(Error::WriteTimeout),
+            });
+        }
+        state.requests.get_mut(&running.ticket)?.phase = Phase::Executed {
+            index: position.index,
+            duration: running.started_at.elapsed(),
+        };
+        None
+    }
+}
+
+/// Turns an error that concerns only the running request into that request's result, and returns any other error as a
+/// failure of this node.
+fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error> {
+    let error = match error {
+        Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
+            Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
+        }
+        Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteTooExpensive(error_chain(&exhausted)),
+        Error::Sqlite(fatal) => return Err(fatal),
+        error => error,
+    };
+    Ok(Some(BatchAbort::Failed(error)))
+}

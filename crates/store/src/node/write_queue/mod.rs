@@ -1,0 +1,420 @@
+//! The leader's write queue, through which every command reaches the log.
+//!
+//! A committed entry is final, so it must be safe to apply. For example, an INSERT that never terminates would stop
+//! every replica forever. The leader therefore executes each write *before* it proposes the write, while the write can
+//! still be discarded (invariant D13):
+//!
+//! ```text
+//!  requests ──► queue ──► execute a batch, and leave the SQLite transaction open
+//!                           ├─ timeout, cancellation, out of memory or disk ──► error for that request; nothing is logged
+//!                           └─ propose one entry per request ──► commit ──► SQLite COMMIT ──► replies
+//! ```
+//!
+//! This file tracks the requests, [`batch`] executes them on the apply thread, and [`proposer`] proposes one batch at a
+//! time. Requests that arrive in the meantime form the next batch.
+//!
+//! Invariants:
+//!
+//! * A request that fails with an SQL error is logged like any other. Otherwise a deposed leader could return an error
+//!   that is based on stale data.
+//! * Each entry records the position at which the leader executed it, and has no effect at any other position
+//!   ([`Command::executed_at`]). A batch is appended atomically, so an entry that is at its position follows exactly
+//!   the entries that it followed on the leader.
+//! * Clients take turns, so one client's backlog delays another client by at most one write.
+
+mod batch;
+pub(super) mod proposer;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
+
+use command::entry::{Command, CommandAction};
+use command::request::{KeyOrigin, Statement, WriteReply};
+use command::sql;
+use parking_lot::Mutex;
+use sqlite::Interrupt;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{Instant, timeout_at};
+
+use crate::error::Error;
+use crate::node::write_lock::WriteLockGuard;
+use crate::node::{Inner, Node};
+use crate::raft::proposal::{ProposalBudget, ProposalPermit, command_size};
+
+/// How often a request that is past its timeout checks whether its statements are still running.
+const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How the leader schedules a write.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteOptions {
+    /// Maximum execution time of the whole request; see [`Node::execution_time_max`].
+    pub execution_time_max: Duration,
+    /// An arbitrary number that is the same for all requests of one client. Clients are served round-robin.
+    pub client_id: u64,
+    /// The client's address, for [`Node::active_writes`].
+    pub client: Option<SocketAddr>,
+}
+
+impl Default for WriteOptions {
+    fn default() -> Self {
+        Self {
+            execution_time_max: Duration::MAX,
+            client_id: 0,
+            client: None,
+        }
+    }
+}
+
+/// A write that is waiting or executing on the leader, and can still be canceled.
+#[derive(Clone, Debug)]
+pub struct ActiveWrite {
+    /// The ID for [`Node::cancel_write`].
+    pub id: u64,
+    /// The SQL of all statements, joined with semicolons.
+    pub sql: String,
+    /// The client's address; `None` for a forwarded or internal write.
+    pub client: Option<SocketAddr>,
+    /// Time since the write entered the queue.
+    pub age: Duration,
+    /// False while the write is waiting for other writes.
+    pub is_running: bool,
+}
+
+/// A request's result, and its command, so that the caller can send the command to another node.
+pub(super) type Completion = (Result<WriteReply, Error>, Arc<Command>);
+
+/// The requests that this node has accepted as the leader and has not responded to yet.
+pub(crate) struct WriteQueue {
+    state: Mutex<QueueState>,
+    /// Wakes the proposer task.
+    submitted: Notify,
+    budget: ProposalBudget,
+    last_id: AtomicU64,
+    /// The memory that a quorum of voters can give to one write, in bytes.
+    quorum_memory_bytes: AtomicI64,
+}
+
+#[derive(Default)]
+struct QueueState {
+    requests: BTreeMap<Ticket, Request>,
+    /// Requests that have not started yet.
+    waiting: BTreeSet<Ticket>,
+    /// Requests from a discarded batch, which run before `waiting`. May contain requests that have since completed.
+    requeued: VecDeque<Ticket>,
+    /// The client that was served last.
+    last_client_id: u64,
+    running: Option<RunningRequest>,
+}
+
+/// Identifies a request. Tickets are ordered by client and then by arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Ticket {
+    client_id: u64,
+    id: u64,
+}
+
+struct Request {
+    command: Arc<Command>,
+    options: WriteOptions,
+    bytes: usize,
+    submitted_at: Instant,
+    phase: Phase,
+    completion: oneshot::Sender<Completion>,
+    _permit: ProposalPermit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Waiting,
+    Running,
+    /// The request is in a batch for log index `index`, and can no longer be canceled.
+    Executed { index: u64, duration: Duration },
+}
+
+/// The request that the apply thread is executing.
+struct RunningRequest {
+    ticket: Ticket,
+    interrupt: Interrupt,
+    started_at: Instant,
+    time_max: Duration,
+    /// Whether the request runs again after an interrupt, as opposed to failing with a timeout.
+    is_preemptible: bool,
+}
+
+/// Cancels a request when the future that waits for it is dropped, e.g. because the client has disconnected.
+struct CancelOnDrop<'q>(Option<(&'q WriteQueue, Ticket)>);
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some((queue, ticket)) = self.0 {
+            queue.state.lock().complete(ticket, Err(Error::WriteCanceled));
+        }
+    }
+}
+
+impl WriteQueue {
+    pub(super) fn new() -> Self {
+        Self {
+            state: Mutex::default(),
+            submitted: Notify::new(),
+            budget: ProposalBudget::new(),
+            last_id: AtomicU64::new(0),
+            quorum_memory_bytes: AtomicI64::new(i64::MAX),
+        }
+    }
+
+    /// Returns the number of requests so far. A caller can compare two readings to find out whether other clients are
+    /// also writing.
+    pub(super) fn submitted_count(&self) -> u64 {
+        self.budget.acquired_count()
+    }
+
+    /// Limits the memory of a write to the highest value that a majority of `voter_limits` reach, so that a quorum can
+    /// apply every write that this node proposes.
+    pub(super) fn set_voter_memory_limits(&self, mut voter_limits: Vec<i64>) {
+        voter_limits.sort_unstable();
+        let median = voter_limits.get(voter_limits.len().saturating_sub(1) / 2);
+        self.quorum_memory_bytes
+            .store(median.copied().unwrap_or(i64::MAX), Ordering::Relaxed);
+    }
+
+    fn next_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
+
+impl QueueState {
+    /// Responds to a request and forgets it. Interrupts the request if it is running.
+    fn complete(&mut self, ticket: Ticket, result: Result<WriteReply, Error>) {
+        let Some(request) = self.requests.remove(&ticket) else {
+            return;
+        };
+        self.waiting.remove(&ticket);
+        if let Some(running) = self.running.as_ref().filter(|running| running.ticket == ticket) {
+            running.interrupt.request();
+        }
+        // The client may have disconnected.
+        let _ = request.completion.send((result, request.command));
+    }
+
+    /// Fails all requests that are waiting or running.
+    fn reject_unexecuted(&mut self, error: impl Fn() -> Error) {
+        let unexecuted = self.requests.iter().filter(|(_, request)| request.is_cancelable());
+        for ticket in unexecuted.map(|(ticket, _)| *ticket).collect::<Vec<_>>() {
+            self.complete(ticket, Err(error()));
+        }
+    }
+
+    /// Makes `tickets` the next requests to run, in the given order.
+    fn requeue(&mut self, tickets: impl DoubleEndedIterator<Item = Ticket>) {
+        for ticket in tickets.rev() {
+            if let Some(request) = self.requests.get_mut(&ticket) {
+                request.phase = Phase::Waiting;
+                self.requeued.push_front(ticket);
+            }
+        }
+    }
+
+    /// Returns the request that runs next.
+    fn peek(&mut self) -> Option<Ticket> {
+        while let Some(ticket) = self.requeued.front() {
+            if self.requests.contains_key(ticket) {
+                return Some(*ticket);
+            }
+            self.requeued.pop_front();
+        }
+        let after_last_client = Ticket {
+            client_id: self.last_client_id,
+            id: u64::MAX,
+        };
+        let next = self.waiting.range(after_last_client..).next();
+        next.or(self.waiting.first()).copied()
+    }
+
+    /// Removes `ticket`, which [`Self::peek`] has returned, from the requests that are waiting.
+    fn advance_past(&mut self, ticket: Ticket) {
+        if !self.waiting.remove(&ticket) {
+            self.requeued.pop_front();
+        }
+        self.last_client_id = ticket.client_id;
+    }
+}
+
+impl Request {
+    fn is_cancelable(&self) -> bool {
+        matches!(self.phase, Phase::Waiting | Phase::Running)
+    }
+}
+
+impl Node {
+    /// Returns how long a request with `statements` may execute, or [`Duration::MAX`] for no limit. `requested` is the
+    /// client's timeout, or `None` for the default.
+    pub fn execution_time_max(&self, statements: &[Statement], requested: Option<Duration>) -> Duration {
+        let config = &self.inner.config;
+        let zero_as_unlimited = |time: Duration| if time.is_zero() { Duration::MAX } else { time };
+        let time_max = requested.unwrap_or_else(|| match statements {
+            [only] if is_single_maintenance_statement(&only.sql) => Duration::MAX,
+            _ => zero_as_unlimited(config.write_timeout),
+        });
+        time_max.min(zero_as_unlimited(config.write_timeout_max))
+    }
+
+    /// Returns a new ID for a read. Reads and writes share one sequence of IDs, because they are listed together.
+    pub fn next_query_id(&self) -> u64 {
+        self.inner.write_queue.next_id()
+    }
+
+    /// Returns the writes that are waiting or executing on this node.
+    pub fn active_writes(&self) -> Vec<ActiveWrite> {
+        let state = self.inner.write_queue.state.lock();
+        let active = state.requests.iter().filter(|(_, request)| request.is_cancelable());
+        let describe = |(ticket, request): (&Ticket, &Request)| {
+            let texts: Vec<&str> = request.command.statements().map(|text| text.sql.as_str()).collect();
+            let sql = match &request.command.action {
+                Some(CommandAction::Load(_)) => "(load)".to_owned(),
+                _ if texts.is_empty() => return None,
+                _ => texts.join("; "),
+            };
+            Some(ActiveWrite {
+                id: ticket.id,
+                sql,
+                client: request.options.client,
+                age: request.submitted_at.elapsed(),
+                is_running: request.phase == Phase::Running,
+            })
+        };
+        active.filter_map(describe).collect()
+    }
+
+    /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Returns false if the write is not one of
+    /// [`Self::active_writes`], e.g. because it has already been proposed.
+    pub fn cancel_write(&self, id: u64) -> bool {
+        let mut state = self.inner.write_queue.state.lock();
+        let mut requests = state.requests.iter();
+        let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
+        let ticket = found.map(|(ticket, _)| *ticket);
+        ticket.is_some_and(|ticket| {
+            state.complete(ticket, Err(Error::WriteCanceled));
+            true
+        })
+    }
+
+    /// Submits a write or COMMIT, and waits until it is applied. The write first waits for the write lock to be
+    /// released, unless the caller holds the lock through `lock_guard`.
+    pub(super) async fn submit_write(
+        &self,
+        command: Command,
+        options: WriteOptions,
+        lock_guard: Option<&WriteLockGuard>,
+        timeout: Duration,
+    ) -> Completion {
+        let deadline = Instant::now() + timeout;
+        if let Err(error) = self.inner.check_writable() {
+            return (Err(error), Arc::new(command));
+        }
+        let write_lock = &self.inner.write_lock;
+        let _permit = match write_lock.try_acquire_permit() {
+            None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
+                // Boxed so that it does not enlarge the future of every write.
+                Some(Box::pin(write_lock.acquire_permit()).await)
+            }
+            permit => permit,
+        };
+        self.submit(command, options, deadline).await
+    }
+
+    /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
+    /// toward `deadline`.
+    ///
+    /// Dropping the future cancels the command, unless it has a client's idempotency key. Such a client is expected to
+    /// retry, and then receives the stored reply.
+    pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
+        let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
+        let bytes = command_size(&command);
+        let permit = match self.admit(&command, bytes, deadline).await {
+            Ok(permit) => permit,
+            Err(error) => return (Err(error), command),
+        };
+        let ticket = Ticket {
+            client_id: options.client_id,
+            id: queue.next_id(),
+        };
+        let origin = command.key().and_then(|key| key.origin.as_ref());
+        let mut cancel = CancelOnDrop((!matches!(origin, Some(KeyOrigin::Client(_)))).then_some((queue, ticket)));
+        let (completion, mut completed) = oneshot::channel();
+        let request = Request {
+            command,
+            options,
+            bytes,
+            submitted_at: Instant::now(),
+            phase: Phase::Waiting,
+            completion,
+            _permit: permit,
+        };
+        {
+            let mut state = queue.state.lock();
+            state.requests.insert(ticket, request);
+            state.waiting.insert(ticket);
+        }
+        queue.submitted.notify_one();
+        let mut check_at = deadline;
+        loop {
+            if let Ok(completion) = timeout_at(check_at, &mut completed).await {
+                mem::take(&mut cancel.0);
+                #[expect(clippy::expect_used, reason = "the queue outlives this future")]
+                return completion.expect("a request should leave the queue only through `complete`");
+            }
+            self.inner.expire_unless_running(ticket, deadline);
+            check_at = Instant::now() + RUNNING_POLL_INTERVAL;
+        }
+    }
+
+    /// Checks that this node can accept `command`, and reserves memory for it.
+    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<ProposalPermit, Error> {
+        let permit = self.inner.write_queue.budget.try_acquire(bytes)?;
+        self.inner.check_can_propose()?;
+        let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
+        if !is_settings && !self.inner.settings_initialized.initialized() {
+            // The cluster settings must precede every other command in the log.
+            let initialized = timeout_at(deadline, self.initialize_settings()).await;
+            initialized.map_err(|_| Error::EnqueueTimeout)??;
+        }
+        Ok(permit)
+    }
+}
+
+impl Inner {
+    /// Fails a request that is past its `deadline`, unless executing its statements accounts for the delay.
+    fn expire_unless_running(&self, ticket: Ticket, deadline: Instant) {
+        let progress = &self.raft_node.progress;
+        let applying = progress.apply_status.applying.lock().map(|(index, _)| index);
+        let applying = applying.filter(|_| progress.apply_wait.reason().is_none());
+        let mut state = self.write_queue.state.lock();
+        let error = match state.requests.get(&ticket).map(|request| request.phase) {
+            None | Some(Phase::Running) => return,
+            Some(Phase::Waiting) => Error::EnqueueTimeout,
+            // VACUUM, for example, runs only after it is committed.
+            Some(Phase::Executed { index, .. }) if applying == Some(index) => return,
+            Some(Phase::Executed { duration, .. }) if deadline.elapsed() < duration => return,
+            Some(Phase::Executed { .. }) => Error::ApplyTimeout,
+        };
+        state.complete(ticket, Err(error));
+    }
+}
+
+/// Returns whether `text` is one statement whose duration depends on the size of the database and that cannot be split
+/// into smaller writes, such as CREATE INDEX. Such a statement has no default timeout.
+fn is_single_maintenance_statement(text: &str) -> bool {
+    let mut words = sql::tokenize(text);
+    let is_maintenance = if words.accept("CREATE") {
+        words.accept("UNIQUE");
+        words.accept("INDEX")
+    } else {
+        sql::begins_with(text, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
+    };
+    is_maintenance && words.skip_while(|word| *word != ";").all(|word| word == ";")
+}
