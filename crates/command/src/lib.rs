@@ -11,9 +11,9 @@
 
 pub mod changes;
 pub mod entry;
+pub mod error;
 pub mod request;
 pub mod rows;
-pub mod sql;
 
 use std::fmt;
 

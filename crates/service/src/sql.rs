@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 
 use auth::Permission;
 use command::entry::AbortTransaction;
+use command::error::{SQLITE_INTERRUPT, SqlError};
 use command::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest};
 use command::rows::RowEncoder;
-use command::sql;
 use sqlite::QueryOptions;
 use store::node::write_queue::WriteOptions;
 use store::node::{ABORTED_CODE, ReadRequest};
@@ -269,7 +269,7 @@ fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
     let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
     let count = if sql.atomic { 1 } else { statements.count().max(1) };
     WriteReply {
-        outcomes: vec![StatementResult::new(OutcomeKind::Error(error.to_string())); count],
+        outcomes: vec![StatementResult::new(OutcomeKind::Error(SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))); count],
         ..WriteReply::default()
     }
 }
@@ -368,19 +368,8 @@ fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {
-    let mut words = sql::tokenize(sql);
-    if !words.accept("pragma") {
-        return false;
-    }
-    let Some(mut name) = words.next() else {
-        return false;
-    };
-    let mut next_token = words.next();
-    if next_token == Some(".") {
-        name = words.next().unwrap_or_default();
-        next_token = words.next();
-    }
-    let name = sql::unquoted(name).to_ascii_lowercase();
-    let is_set = matches!(next_token, Some("=" | "("));
-    name.starts_with(FORBIDDEN_PRAGMA_PREFIX) || is_set && READ_ONLY_PRAGMAS.contains(&name.as_str())
+    sql::Pragma::parse(sql).is_some_and(|pragma| {
+        pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
+            || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
+    })
 }

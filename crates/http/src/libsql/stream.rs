@@ -20,15 +20,16 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use command::error::SqlError;
 use command::request::{OutcomeKind, Parameter, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult};
 use command::rows::{CellRef, RowEncoder};
-use command::sql;
 use serde::{Deserialize, Serialize};
-use service::session::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
+use service::transaction::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
 use service::{
     Caller, Error, FailureKind, MemoryReservation, OperationResponse, ReadConsistency, Service, SqlRequest,
     StatementDescription,
 };
+use sql::{parameter_names, split_statements};
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
@@ -38,7 +39,7 @@ use crate::libsql::results::{
 };
 use crate::libsql::statement::{
     BeginMode, FOREIGN_KEYS, ReportedCounters, STREAM_SETTINGS, StatementClass, classify_sql, is_insert_with_returning,
-    parameter_names, split_statements, uses_connection_counters,
+    uses_connection_counters,
 };
 
 /// Maximum total size of a stream's stored SQL, which is sent in the baton with every request.
@@ -423,7 +424,9 @@ impl<'r> HranaStream<'r> {
                     None => Ok(()),
                 }
             }
-            (StatementClass::Begin(_), Some(_)) => Err(HranaError::from_sqlite(NESTED_TRANSACTION_ERROR)),
+            (StatementClass::Begin(_), Some(_)) => {
+                Err(HranaError::from_sqlite(&SqlError::new(NESTED_TRANSACTION_ERROR)))
+            }
             (StatementClass::Begin(mode), None) => self.begin(*mode).await,
             (StatementClass::Commit, Some(token)) => self.commit(token).await,
             (StatementClass::Release(name), Some(token)) if self.state.is_outermost_savepoint(name) => {
@@ -433,13 +436,15 @@ impl<'r> HranaStream<'r> {
             (_, Some(token)) => return self.run_in_transaction(token, classified, results).await,
             (StatementClass::Savepoint(_), None) => return self.begin_savepoint(classified, results).await,
             (StatementClass::Rollback | StatementClass::RollbackTo(_), None) if commit_just_failed => Ok(()),
-            (StatementClass::Rollback, None) => {
-                Err(HranaError::from_sqlite("cannot rollback - no transaction is active"))
-            }
-            (StatementClass::Commit, None) => Err(HranaError::from_sqlite("cannot commit - no transaction is active")),
-            (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => {
-                Err(HranaError::from_sqlite(&format!("no such savepoint: {name}")))
-            }
+            (StatementClass::Rollback, None) => Err(HranaError::from_sqlite(&SqlError::new(
+                "cannot rollback - no transaction is active",
+            ))),
+            (StatementClass::Commit, None) => Err(HranaError::from_sqlite(&SqlError::new(
+                "cannot commit - no transaction is active",
+            ))),
+            (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => Err(HranaError::from_sqlite(
+                &SqlError::new(format!("no such savepoint: {name}")),
+            )),
             (StatementClass::Read | StatementClass::Write(_) | StatementClass::Ignored(_), None) => {
                 let sent = match classified.is_batchable() {
                     true => self.run_autocommit(vec![classified], false, results).await,
@@ -738,7 +743,7 @@ impl<'r> HranaStream<'r> {
             classes
                 .iter()
                 .for_each(|_| results.push_empty_result(ResultCounters::default()));
-            return Ok(Err(HranaError::from_sqlite(&failure.message)));
+            return Ok(Err(HranaError::from_rejection(failure.message, failure.sqlite_code)));
         }
         let mut outcomes = reply.outcomes.iter().skip(internal_count);
         for (class, is_returning) in &classes {
@@ -815,7 +820,11 @@ impl<'r> HranaStream<'r> {
         class: &StatementClass,
     ) -> Result<StatementDescription, HranaError> {
         let mut description = StatementDescription {
-            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite("too many SQL variables"))?,
+            parameters: parameter_names(text)
+                .ok_or_else(|| HranaError::from_sqlite(&SqlError::new("too many SQL variables")))?
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };

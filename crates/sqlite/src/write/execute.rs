@@ -23,7 +23,6 @@
 //!   caller then retries the entry in its own transaction. The retry skips the failed unit and reuses its recorded
 //!   result.
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
@@ -32,7 +31,7 @@ use command::fault;
 use command::request::{
     OutcomeKind, RequestKind, Row, Statement as Text, StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
 };
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
+use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -41,10 +40,10 @@ use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::authorizer::EnabledSettings;
-use crate::write::engine::{Engine, ResourceUsage, StatementFlags};
-use crate::write::script::MISSING_COMMIT_MESSAGE;
-use crate::write::script::is_blank;
-use crate::write::values::{Bindings, CollectedRows, ReportedCount, truncate_error_for_reply};
+use crate::write::engine::{Engine, StatementFlags};
+use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
+use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
+use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
 
 /// Maximum number of units (SQL strings) per entry that may make SQLite roll back the whole transaction. Each such
 /// rollback restarts the entry from the beginning.
@@ -110,10 +109,9 @@ pub struct RetryState {
 /// retry resumes from.
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
-    /// SQLite's primary result code.
-    pub(crate) code: i32,
     counters: ChangeCounters,
-    usage: ResourceUsage,
+    /// Number of words consumed from the entry's random stream.
+    random_position: u128,
     settings: EnabledSettings,
 }
 
@@ -152,22 +150,47 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
-    /// Whether the byte budget and the time limit apply. False when loading a dump.
-    pub(crate) has_byte_and_time_limits: bool,
-    /// Set when a statement's WAL writes reach half of its byte limit. WAL size is only an estimate, so the entry must
-    /// then be retried with exact byte counting.
-    needs_byte_count: bool,
     /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
     /// the whole schema. See [`SqlLimits::schema_bytes_max`].
-    schema_bytes_left: u64,
+    pub(super) schema_bytes_left: u64,
 }
 
 /// Tracks the savepoint around a unit (one SQL string of a request).
 #[derive(Default)]
-pub(super) struct UnitSavepoint {
-    pub(super) is_open: bool,
+struct UnitSavepoint {
+    /// Set if the caller has opened a savepoint, so that the unit needs none of its own.
+    is_nested: bool,
+    is_open: bool,
     /// Set if the unit has multiple statements, in which case a failure rolls back all of them.
-    pub(super) is_multi_statement: bool,
+    is_multi_statement: bool,
+    /// The union of the flags of the unit's statements.
+    flags: StatementFlags,
+}
+
+impl StatementScope for UnitSavepoint {
+    /// As in rqlite, a trailing comment counts as a statement with an empty result.
+    fn has_statement(tail: &str) -> bool {
+        !tail.trim_matches(is_blank).is_empty()
+    }
+
+    fn begin_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+    ) -> Result<Option<SqlError>, Error> {
+        if info.flags.has(StatementFlags::SCHEMA) && executor.schema_bytes_left == 0 {
+            return Ok(Some(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE)));
+        }
+        self.flags = self.flags.union(info.flags);
+        self.is_multi_statement |= info.has_more;
+        let is_needed =
+            executor.savepoint_policy == SavepointPolicy::Always || info.flags.needs_savepoint() || info.has_more;
+        if is_needed && !self.is_nested && !self.is_open {
+            executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
+            self.is_open = true;
+        }
+        Ok(None)
+    }
 }
 
 /// The outcome of executing one unit (one SQL string of a request). `NeedsSavepoints` and `RolledBack` have the same
@@ -184,8 +207,6 @@ pub(super) struct StatementOutput {
     pub(super) outcome: OutcomeKind,
     /// Whether the rows come from a RETURNING clause.
     is_returning: bool,
-    pub(super) is_explain: bool,
-    pub(super) flags: StatementFlags,
 }
 
 /// A statement's error, with any rows that it returned before failing.
@@ -213,18 +234,12 @@ pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
     rollback: "ROLLBACK TO quorlite_unit",
     release: "RELEASE quorlite_unit",
 };
-/// A savepoint that is opened only for its side effect: it forces virtual tables to write out their in-memory changes.
-pub(super) const FLUSH_SAVEPOINT: Savepoint = Savepoint {
-    open: "SAVEPOINT quorlite_flush",
-    rollback: "ROLLBACK TO quorlite_flush",
-    release: "RELEASE quorlite_flush",
-};
 
 /// The PRAGMA that stops deferring foreign key checks and resets SQLite's count of deferred violations.
 pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
 impl<'a> EntryExecutor<'a> {
-    /// Prepares to execute `request`: seeds the random number generator, sets the write budget, and restores the
+    /// Prepares to execute `request`: seeds the random number generator and restores the
     /// counters left by the previous entry.
     pub(crate) fn new(
         engine: Engine<'a>,
@@ -239,11 +254,6 @@ impl<'a> EntryExecutor<'a> {
         engine.context.max_rowid_used.store(false, Relaxed);
         let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
-        let steps = match request.steps_max {
-            0 => limits.steps_max,
-            steps => steps,
-        };
-        engine.context.budget.begin_write(steps, limits.stored_bytes_max);
         let counters = ChangeCounters {
             last_rowid: state.last_rowid,
             changes: state.changes,
@@ -262,8 +272,6 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
-            has_byte_and_time_limits: true,
-            needs_byte_count: false,
             schema_bytes_left: limits.schema_bytes_max,
             state,
         };
@@ -311,12 +319,11 @@ impl<'a> EntryExecutor<'a> {
             }
             (true, false) if self.is_in_transaction => {
                 self.rollback_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
-                Some(WriteReply::failed(MISSING_COMMIT_MESSAGE, ""))
+                Some(SqlError::new(MISSING_COMMIT_MESSAGE).into())
             }
-            (true, false) => {
-                let violation = self.release_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
-                violation.map(|error| WriteReply::failed(error.message, ""))
-            }
+            (true, false) => self
+                .release_savepoint(&ENTRY_SAVEPOINT, self.flags)?
+                .map(WriteReply::from),
         };
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
@@ -377,15 +384,16 @@ impl<'a> EntryExecutor<'a> {
 
     /// Restores a unit's result and execution state from an earlier attempt.
     fn restore_unit(&mut self, unit_result: &RolledBackUnit) -> Result<(), Error> {
-        self.effect_hash.add_error(unit_result.code);
+        let code = unit_result.outcome.error().map_or(0, SqlError::primary_code);
+        self.effect_hash.add_error(code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
-        self.engine.context.restore_usage(&unit_result.usage);
+        self.engine.context.set_random_position(unit_result.random_position);
         self.engine.apply_settings(unit_result.settings)
     }
 
     /// Appends a unit's result to the reply and adds it to the effect hash.
-    fn append_result(&mut self, result: Result<StatementOutput, StatementFailure>, started_at: Instant) {
+    fn append_result(&mut self, result: StatementOutcome, started_at: Instant) {
         let kind = match result {
             Ok(output) => {
                 match &output.outcome {
@@ -405,20 +413,12 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
-    fn capture_rolled_back_unit(
-        &self,
-        result: Result<StatementOutput, StatementFailure>,
-        started_at: Instant,
-    ) -> RolledBackUnit {
-        let (code, kind) = match result {
-            Ok(output) => (0, output.outcome),
-            Err(failure) => (failure.error.primary_code(), failure.into_outcome()),
-        };
+    fn capture_rolled_back_unit(&self, result: StatementOutcome, started_at: Instant) -> RolledBackUnit {
+        let kind = result.map_or_else(StatementFailure::into_outcome, |output| output.outcome);
         RolledBackUnit {
             outcome: make_timed_result(kind, started_at),
-            code,
             counters: self.counters(),
-            usage: self.engine.context.usage(),
+            random_position: self.engine.context.random_position(),
             settings: self.engine.context.settings(),
         }
     }
@@ -451,22 +451,20 @@ impl<'a> EntryExecutor<'a> {
     /// savepoint and must roll back to it if the unit fails.
     pub(super) fn run_unit(&mut self, text: &'a Text, in_savepoint: bool) -> Result<UnitOutcome, Error> {
         let started_at = Instant::now();
-        // SQLite stops parsing at the first NUL.
-        let sql = text.sql.split('\0').next().unwrap_or_default();
-        let mut savepoint = UnitSavepoint::default();
+        let mut savepoint = UnitSavepoint {
+            is_nested: in_savepoint,
+            ..UnitSavepoint::default()
+        };
         self.reply_truncated = false;
         self.changed_rows = 0;
-        let mut result = self.run_statements(sql, text, in_savepoint, &mut savepoint)?;
-        if self.needs_byte_count {
-            return Ok(UnitOutcome::NeedsSavepoints);
-        }
+        let mut result = self.run_statements(text, &mut savepoint)?;
         if result.is_err() && self.engine.is_rolled_back() {
             return Ok(UnitOutcome::RolledBack(Box::new(
                 self.capture_rolled_back_unit(result, started_at),
             )));
         }
         let violation = match &result {
-            Ok(output) => self.validate_success(output.flags, in_savepoint)?,
+            Ok(_) => self.validate_success(savepoint.flags, in_savepoint)?,
             Err(_) => self.validate_partial_write(in_savepoint),
         };
         // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes.
@@ -477,13 +475,9 @@ impl<'a> EntryExecutor<'a> {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
         if savepoint.is_open {
-            let keep_changes = match &result {
-                Ok(_) => true,
-                // `OR FAIL` keeps the rows written before the failing row. After any other error SQLite has already
-                // reverted the statement, except for changes that a virtual table did not roll back.
-                Err(failure) => !savepoint.is_multi_statement && failure.error.primary_code() == SQLITE_CONSTRAINT,
-            };
-            if !keep_changes || violation.is_some() || self.reply_truncated {
+            let keeps_changes =
+                self.keeps_changes(&result, savepoint.flags) && (result.is_ok() || !savepoint.is_multi_statement);
+            if !keeps_changes || violation.is_some() {
                 self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
@@ -517,100 +511,15 @@ impl<'a> EntryExecutor<'a> {
         Ok(outcome)
     }
 
-    /// Executes the statements of a unit (one SQL string) in order, stopping at the first failure. Returns the result
-    /// of the last statement executed. On success, the result carries the combined flags of all the statements.
-    fn run_statements(
-        &mut self,
-        sql: &str,
-        text: &'a Text,
-        in_savepoint: bool,
-        savepoint: &mut UnitSavepoint,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        if let Some(output) = self.alter_column(sql, in_savepoint, savepoint)? {
-            return Ok(output);
-        }
-        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
-            Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(error.into())),
+    /// Returns whether the changes of a statement with `flags` remain after `outcome`.
+    ///
+    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After any other error SQLite has
+    /// already reverted the statement, except for changes that a virtual table did not roll back.
+    pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
+        let may_keep_rows = |failure: &StatementFailure| {
+            failure.error.primary_code() == SQLITE_CONSTRAINT && !flags.has(StatementFlags::SCHEMA)
         };
-        let nul_terminated = OnceCell::new();
-        let mut rest = sql;
-        let mut all_flags = StatementFlags::default();
-        loop {
-            let (statement, flags, tail) = match self.engine.prepare(rest) {
-                Ok(prepared) => prepared,
-                Err(error) => return self.classify_failure(error.into()),
-            };
-            let has_more = !tail.trim_matches(is_blank).is_empty();
-            if flags.has(StatementFlags::SCHEMA) && self.schema_bytes_left == 0 {
-                return Ok(Err(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE).into()));
-            }
-            all_flags = all_flags.union(flags);
-            self.flags = self.flags.union(flags);
-            if (self.savepoint_policy == SavepointPolicy::Always || flags.needs_savepoint() || has_more)
-                && !in_savepoint
-                && !savepoint.is_open
-            {
-                self.engine.run_internal(UNIT_SAVEPOINT.open)?;
-                savepoint.is_open = true;
-            }
-            savepoint.is_multi_statement |= has_more;
-            // A schema change may have to rewrite rows that exceed the normal length limit.
-            let length_guard = flags
-                .has(StatementFlags::UNSPLITTABLE_DDL)
-                .then(|| self.engine.allow_long_values());
-            let length_guard = length_guard.transpose()?;
-            self.engine.save_last_schema_rowid(flags, rest)?;
-            let output = match statement {
-                None => Ok(StatementOutput::empty()),
-                Some(mut statement) if flags.has(StatementFlags::DROP_TABLE) => {
-                    self.drop_table(&mut statement, flags, &mut bindings)
-                }
-                Some(mut statement) => self.run_statement(&mut statement, flags, &mut bindings),
-            };
-            drop(length_guard);
-            self.finalize_changes(&output, flags, &rest[..rest.len() - tail.len()])?;
-            let output = self.apply_setting_or_transaction_control(output, flags)?;
-            self.flag_deferred_violations();
-            self.engine.reload_schema(flags)?;
-            if flags.has(StatementFlags::SCHEMA) {
-                self.schema_bytes_left = self.schema_bytes_left.saturating_sub(self.engine.schema_bytes()?);
-            }
-            match output {
-                Err(failure) => return self.classify_failure(failure),
-                Ok(output) if !has_more => {
-                    return Ok(Ok(StatementOutput {
-                        flags: all_flags,
-                        ..output
-                    }));
-                }
-                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
-                // all of the remaining SQL each time it prepares a statement.
-                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
-                Ok(_) => rest = tail,
-            }
-        }
-    }
-
-    /// Carries out a PRAGMA that changes a setting, or a BEGIN, COMMIT or ROLLBACK. The authorizer turned these
-    /// statements into no-ops for SQLite, because their effect must not outlast the log entry.
-    fn apply_setting_or_transaction_control(
-        &mut self,
-        output: Result<StatementOutput, StatementFailure>,
-        flags: StatementFlags,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        if !output.as_ref().is_ok_and(|output| !output.is_explain) {
-            return Ok(output);
-        }
-        if flags.has(StatementFlags::CHANGES_SETTING) {
-            self.engine.apply_settings(self.engine.context.requested_settings())?;
-        }
-        match flags.is_transaction_control() {
-            true => Ok(self
-                .emulate_transaction_control(flags)?
-                .map_or(output, |error| Err(error.into()))),
-            false => Ok(output),
-        }
+        !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)
     }
 
     /// Executes DROP TABLE, and fails if foreign key actions modified other tables. This check protects users of
@@ -621,7 +530,7 @@ impl<'a> EntryExecutor<'a> {
         statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<StatementOutput, StatementFailure> {
+    ) -> StatementOutcome {
         let dropped = &self.engine.context.dropped_table;
         let before = self.engine.total_changes();
         dropped.start_counting();
@@ -636,21 +545,13 @@ impl<'a> EntryExecutor<'a> {
         output
     }
 
-    /// Starts counting a statement's VM steps. Statements in a dump have no time limit.
-    fn begin_statement(&self, flags: StatementFlags) {
-        self.engine.begin_statement(flags);
-        if !self.has_byte_and_time_limits {
-            self.engine.context.budget.interrupt.set_entry_us_max(0);
-        }
-    }
-
     /// Binds one statement and steps it to completion.
     pub(super) fn run_statement(
         &mut self,
         statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<StatementOutput, StatementFailure> {
+    ) -> StatementOutcome {
         if flags.has(StatementFlags::FTS_RANK.union(StatementFlags::DML))
             || flags.has(StatementFlags::FTS_RANK.union(StatementFlags::SCHEMA))
         {
@@ -671,17 +572,9 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        // A cached statement keeps its step count from earlier executions, and that count differs between replicas.
-        // Reset the count so that the step limit is deterministic (invariant D3).
+        // A cached statement keeps its step count from earlier executions.
         execution.reset_steps();
-        let budget = &self.engine.context.budget;
-        let has_byte_limit = self.has_byte_and_time_limits && flags.has_byte_budget();
-        self.begin_statement(flags);
-        match self.savepoint_policy {
-            _ if !has_byte_limit => {}
-            SavepointPolicy::AsNeeded => budget.watch_wal(),
-            SavepointPolicy::Always => connection::set_byte_counting(self.engine.connection(), context, true),
-        }
+        self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let step_result = loop {
             match execution.step() {
@@ -698,10 +591,6 @@ impl<'a> EntryExecutor<'a> {
             }
         };
         self.engine.end_statement();
-        self.needs_byte_count |= budget.stop_watching_wal();
-        if has_byte_limit && self.savepoint_policy == SavepointPolicy::Always {
-            connection::set_byte_counting(self.engine.connection(), context, false);
-        }
         let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
         let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
         self.reply_truncated |= columns_result.is_err();
@@ -714,8 +603,6 @@ impl<'a> EntryExecutor<'a> {
             Ok(()) => Ok(StatementOutput {
                 outcome: self.build_outcome(rows, readonly),
                 is_returning: is_dml && has_columns,
-                is_explain: explain,
-                flags,
             }),
             Err(error) => Err(StatementFailure {
                 error,
@@ -738,26 +625,14 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Returns the outer error if `failure` is a node failure, such as a disk error (invariant D4). Otherwise returns
-    /// the statement's error, with a more specific message if the authorizer or a limit caused the failure.
-    pub(super) fn classify_failure(
-        &mut self,
-        mut failure: StatementFailure,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+    /// the statement's error, with a more specific message if the authorizer caused the failure.
+    pub(super) fn classify_failure(&mut self, mut failure: StatementFailure) -> Result<StatementOutcome, Error> {
         self.engine.check_node_failure(&failure.error)?;
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
             failure.error.message = reason.to_owned();
-        } else if matches!(failure.error.primary_code(), SQLITE_INTERRUPT | SQLITE_NOMEM)
-            && let Some(reason) = self.exceeded_limit()
-        {
-            failure.error.message = reason.to_owned();
         }
         Ok(Err(failure))
-    }
-
-    /// Returns an error message if the last statement exceeded its step, byte or large-value limit.
-    pub(super) fn exceeded_limit(&self) -> Option<&'static str> {
-        self.engine.context.budget.exceeded_limit(self.request.steps_max)
     }
 
     /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
@@ -781,12 +656,6 @@ impl<'a> EntryExecutor<'a> {
         in_savepoint: bool,
     ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
-        if let Some(reason) = self.exceeded_limit() {
-            return Ok(Some(SqlError {
-                code: SQLITE_INTERRUPT,
-                message: reason.to_owned(),
-            }));
-        }
         if context.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
@@ -828,10 +697,8 @@ impl<'a> EntryExecutor<'a> {
 
     fn deferred_violation_error(&self) -> Option<SqlError> {
         fault!(DeferredForeignKey, return None);
-        connection::has_deferred_violations(self.engine.connection()).then(|| SqlError {
-            code: SQLITE_CONSTRAINT_FOREIGNKEY,
-            message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
-        })
+        connection::has_deferred_violations(self.engine.connection())
+            .then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
     }
 
     /// Releases a savepoint. If a deferred foreign key is violated or a virtual table cannot write its changes, rolls
@@ -843,8 +710,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<Option<SqlError>, Error> {
         let violation = match self.deferred_violation_error() {
             Some(error) => Some(error),
-            None if flags.has(StatementFlags::VIRTUAL) => self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?.err(),
-            None => None,
+            None => self.engine.flush_virtual_tables(flags)?.err(),
         };
         if let Some(error) = violation {
             self.rollback_savepoint(savepoint, flags)?;
@@ -883,8 +749,6 @@ impl StatementOutput {
         Self {
             outcome: OutcomeKind::Changes(WriteCounters::default()),
             is_returning: false,
-            is_explain: false,
-            flags: StatementFlags::default(),
         }
     }
 }
@@ -901,8 +765,8 @@ impl From<SqlError> for StatementFailure {
 impl StatementFailure {
     pub(super) fn into_outcome(self) -> OutcomeKind {
         match self.partial_rows {
-            Some(partial_rows) => OutcomeKind::Rows(partial_rows.into_result_set(Some(self.error.message))),
-            None => OutcomeKind::Error(self.error.message),
+            Some(partial_rows) => OutcomeKind::Rows(partial_rows.into_result_set(Some(self.error))),
+            None => OutcomeKind::Error(self.error),
         }
     }
 }

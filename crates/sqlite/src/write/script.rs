@@ -1,6 +1,6 @@
 //! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
 //!
-//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write, with its own step budget.
+//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write.
 //!
 //! Virtual tables need special handling. SQLite's shell dumps an FTS5 table by enabling `PRAGMA writable_schema`,
 //! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
@@ -18,8 +18,6 @@ use command::request::{
     OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
 use command::rows::CellRef;
-use command::sql;
-use rusqlite::config::DbConfig;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::error::Error;
@@ -29,8 +27,8 @@ use crate::system_tables::{self, ReplicaState};
 use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT, RolledBackUnit,
-    Savepoint, SavepointPolicy, UnitOutcome,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
+    UnitOutcome,
 };
 
 #[cfg(test)]
@@ -91,34 +89,11 @@ pub(crate) struct ScriptRun<'a> {
     allows_application_tables: bool,
 }
 
-/// Why a dump was aborted.
-enum DumpAbort {
-    /// A statement failed.
-    Failed(SqlError),
-    /// A statement failed, and SQLite rolled back the whole transaction.
-    RolledBack(Box<RolledBackUnit>),
-}
-
 /// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
-type DumpStepResult = Result<Result<(), DumpAbort>, Error>;
-
-impl DumpAbort {
-    /// Appends `location`, e.g. ` (line 4)`, to the error message.
-    fn with_location(mut self, location: &str) -> Self {
-        match &mut self {
-            Self::Failed(error) => error.message.push_str(location),
-            Self::RolledBack(unit_result) => {
-                if let Some(OutcomeKind::Error(message)) = &mut unit_result.outcome.kind {
-                    message.push_str(location);
-                }
-            }
-        }
-        self
-    }
-}
+type DumpStepResult = Result<Result<(), SqlError>, Error>;
 
 fn abort_with(message: &str) -> DumpStepResult {
-    Ok(Err(DumpAbort::Failed(SqlError::new(message))))
+    Ok(Err(SqlError::new(message)))
 }
 
 impl<'a> ScriptRun<'a> {
@@ -155,18 +130,14 @@ impl<'a> ScriptRun<'a> {
         drop(length_guard);
         let result = match result {
             Ok(()) => self.validate_and_release()?,
-            Err(abort) => Err(abort),
+            Err(error) => Err(error),
         };
         let error = match result {
             Ok(()) => None,
-            Err(DumpAbort::RolledBack(unit_result)) => {
-                let error = SqlError {
-                    code: unit_result.code,
-                    message: error_message(unit_result.outcome),
-                };
+            Err(error) if self.engine.is_rolled_back() => {
                 return Ok(ScriptOutcome::RolledBack(self.build_result(Some(error))));
             }
-            Err(DumpAbort::Failed(error)) => {
+            Err(error) => {
                 self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
                 self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
                 self.engine
@@ -196,7 +167,7 @@ impl<'a> ScriptRun<'a> {
                         DumpReadError::Io(source) => return Err(Error::io("read the dump")(source)),
                     };
                     let message = format!("{message}{}", parser.error_suffix());
-                    return Ok(Err(DumpAbort::Failed(SqlError { code, message })));
+                    return Ok(Err(SqlError::with_code(code, message)));
                 }
             };
             self.seed = self.seed.wrapping_add(1);
@@ -207,8 +178,9 @@ impl<'a> ScriptRun<'a> {
                     self.run_directive(directive)?
                 }
             };
-            if let Err(abort) = result {
-                return Ok(Err(abort.with_location(&parser.error_suffix())));
+            if let Err(mut error) = result {
+                error.message.push_str(&parser.error_suffix());
+                return Ok(Err(error));
             }
         }
         if self.is_in_transaction {
@@ -237,20 +209,17 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
-        // The byte budget does not apply, because the dump's size already bounds the data. The time limit, which makes
-        // the leader skip a slow entry, does not apply to dumps either.
-        executor.has_byte_and_time_limits = false;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
         (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
         let effect = executor.effect_hash.finish();
-        let outcome = executor.outcomes.pop();
-        match unit {
-            UnitOutcome::RolledBack(unit_result) => return Ok(Err(DumpAbort::RolledBack(unit_result))),
-            UnitOutcome::Failed | UnitOutcome::NeedsSavepoints => {
-                return abort_with(&outcome.map(error_message).unwrap_or_default());
-            }
-            UnitOutcome::Done => {}
+        let outcome = match unit {
+            UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),
+            UnitOutcome::NeedsSavepoints => return abort_with(""),
+            UnitOutcome::Done | UnitOutcome::Failed => executor.outcomes.pop(),
+        };
+        if let Some(error) = outcome.as_ref().and_then(StatementResult::error) {
+            return Ok(Err(error.clone()));
         }
         self.state.effect = effect;
         self.last_result = outcome;
@@ -301,7 +270,10 @@ impl<'a> ScriptRun<'a> {
             return Err(invalid_row());
         }
         let mut execution = statement.begin();
-        if execution.step()? != StepStatus::Row {
+        self.engine.begin_statement();
+        let status = execution.step();
+        self.engine.end_statement();
+        if status? != StepStatus::Row {
             return Err(invalid_row());
         }
         match execution.row()? {
@@ -325,17 +297,22 @@ impl<'a> ScriptRun<'a> {
             return Ok(Ok(()));
         }
         let tables = std::mem::take(&mut self.pending_virtual_tables);
-        self.set_schema_writable(true)?;
+        self.engine.set_schema_writable(true)?;
         for (name, sql) in &tables {
             let before = self.engine.total_changes();
             let values = [CellRef::Text(name), CellRef::Text(sql)];
             self.engine.run_internal_with_values(INSERT_SCHEMA_ROW, &values)?;
             if self.engine.total_changes() == before {
-                self.set_schema_writable(false)?;
+                self.engine.set_schema_writable(false)?;
                 return abort_with(&format!("table {} already exists", String::from_utf8_lossy(name)));
             }
+            self.engine
+                .context
+                .row_changes
+                .add_schema_change(&String::from_utf8_lossy(sql));
         }
-        self.set_schema_writable(false)?;
+        self.engine.set_schema_writable(false)?;
+        self.engine.increment_schema_version()?;
         self.engine.run_internal("PRAGMA writable_schema=RESET")?;
         // Force SQLite to parse the new schema. An error here is caused by the dump, not by the node.
         let read = self.engine.without_authorizer(|cached_connection| {
@@ -343,7 +320,7 @@ impl<'a> ScriptRun<'a> {
             system_tables::run_statement(cached_connection, FORCE_SCHEMA_PARSE_SQL, &[])
         });
         if let Err(error) = read {
-            return Ok(Err(DumpAbort::Failed(error)));
+            return Ok(Err(error));
         }
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
         self.flags = self.flags.union(StatementFlags::SCHEMA);
@@ -362,26 +339,13 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         if let Some(error) = executor.validate_success(self.flags, false)? {
-            return Ok(Err(DumpAbort::Failed(error)));
+            return Ok(Err(error));
         }
-        if self.flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
-        {
-            return Ok(Err(DumpAbort::Failed(error)));
+        if let Err(error) = self.engine.flush_virtual_tables(self.flags)? {
+            return Ok(Err(error));
         }
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
-    }
-
-    /// Allows or forbids internal writes to `sqlite_schema`.
-    fn set_schema_writable(&self, writable: bool) -> Result<(), Error> {
-        self.set_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !writable)?;
-        self.set_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, writable)
-    }
-
-    fn set_config(&self, setting: DbConfig, on: bool) -> Result<(), Error> {
-        let result = self.engine.connection().set_db_config(setting, on);
-        result.map(drop).map_err(Error::sqlite("configure the writer"))
     }
 
     /// Returns the outer error if `error` is a node failure, such as a disk error (invariant D4). Otherwise aborts the
@@ -391,7 +355,7 @@ impl<'a> ScriptRun<'a> {
         if let Some(reason) = self.engine.context.take_denial_reason() {
             error.message = reason.to_owned();
         }
-        Ok(Err(DumpAbort::Failed(error)))
+        Ok(Err(error))
     }
 
     fn current_counters_outcome(&self) -> OutcomeKind {
@@ -412,7 +376,7 @@ impl<'a> ScriptRun<'a> {
         effect_hash.add_error(error.primary_code());
         self.state.effect = self.initial_effect;
         ExecutedEntry {
-            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error.message)))),
+            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error)))),
             effect: effect_hash.finish(),
         }
     }
@@ -423,15 +387,6 @@ fn build_reply(outcome: Option<StatementResult>) -> WriteReply {
         outcomes: outcome.into_iter().collect(),
         error: None,
         index: 0,
-    }
-}
-
-/// Returns the message of a failed statement.
-fn error_message(outcome: StatementResult) -> String {
-    match outcome.kind {
-        Some(OutcomeKind::Error(message)) => message,
-        Some(OutcomeKind::Rows(rows)) => rows.error.unwrap_or_default(),
-        Some(OutcomeKind::Changes(_)) | None => String::new(),
     }
 }
 

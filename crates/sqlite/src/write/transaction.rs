@@ -22,38 +22,34 @@
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
 
-use std::cell::OnceCell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use command::entry::TransactionCommit;
+use command::fault;
 use command::request::{
     RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
-use command::{fault, sql};
 use prost::Message;
 use rusqlite::Connection;
-use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
+use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::ForkStatementResult;
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::Setting;
-use crate::write::budget::{EXECUTE_TIMEOUT_MESSAGE, STEPS_PER_TICK};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT,
-    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutput,
-    UNIT_SAVEPOINT, UnitSavepoint,
+    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
+    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::values::{Bindings, ReportedCount};
+use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
 use crate::write::writer::DatabaseWriter;
 
 /// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
@@ -76,17 +72,6 @@ pub(crate) struct TimedStatement<'a> {
     pub(crate) kind: RequestKind,
     pub(crate) clock_us: i64,
     pub(crate) seed: u64,
-    /// VM step limit for this statement. If 0, a query is subject to the default step limit, and a write may use all of
-    /// the transaction's remaining step budget.
-    pub(crate) steps_max: u64,
-}
-
-/// The outcome of one statement in a transaction.
-pub(crate) struct TransactionStepOutcome {
-    /// The result for the client, with its digest and the information needed to replay the statement.
-    pub(crate) client_result: ForkStatementResult,
-    /// The error message of the limit that the statement exceeded, if any. The transaction must then be rolled back.
-    pub(crate) exceeded_limit: Option<&'static str>,
 }
 
 /// The state that a transaction keeps between statements.
@@ -95,9 +80,6 @@ pub(crate) struct TransactionRun {
     state: ReplicaState,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
-    steps_max: u64,
-    /// Remaining write budget in ticks of [`STEPS_PER_TICK`] steps, or `None` before the first statement.
-    ticks_left: Option<u64>,
     /// Total VM steps of all reads so far. See [`REPLAYED_READ_STEPS_MAX`].
     read_steps: u64,
     is_read_only: bool,
@@ -107,9 +89,6 @@ pub(crate) struct TransactionRun {
 #[derive(Default)]
 struct ExecutionSummary {
     is_read_only: bool,
-    /// Remaining budget for queries, in ticks. Queries are not charged to the write budget, because they are usually
-    /// not replayed.
-    query_ticks: u64,
     /// Set if the SQL string must be replayed during apply even if the database is unchanged, e.g. because it writes or
     /// changes a setting.
     must_replay: bool,
@@ -118,14 +97,15 @@ struct ExecutionSummary {
     is_node_local: bool,
     /// Set if the transaction may commit only if the database has not changed since the fork was created.
     requires_unchanged: bool,
+    /// SQLite's `total_changes()` before the running statement.
+    total_changes_before: i64,
     steps: u64,
     read_steps: u64,
 }
 
 impl TransactionRun {
-    /// Creates the state of a transaction that has just begun. `steps_max` limits the total VM steps of all writes in
-    /// the transaction. Pass 0 to use the default limit.
-    pub(crate) fn new(counters: SessionCounters, steps_max: u64, is_read_only: bool) -> Self {
+    /// Creates the state of a transaction that has just begun.
+    pub(crate) fn new(counters: SessionCounters, is_read_only: bool) -> Self {
         Self {
             state: ReplicaState {
                 last_rowid: counters.last_insert_rowid,
@@ -134,8 +114,6 @@ impl TransactionRun {
                 ..ReplicaState::default()
             },
             flags: StatementFlags::default(),
-            steps_max,
-            ticks_left: None,
             read_steps: 0,
             is_read_only,
         }
@@ -160,64 +138,39 @@ impl TransactionRun {
         engine: Engine<'_>,
         limits: &SqlLimits,
         statement: &TimedStatement<'_>,
-    ) -> Result<TransactionStepOutcome, Error> {
+    ) -> Result<ForkStatementResult, Error> {
         let _clock = ClockGuard::bind(statement.clock_us);
         let started_at = Instant::now();
         let request = WriteRequest {
             kind: statement.kind.into(),
             seed: statement.seed,
-            steps_max: self.steps_max,
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
-        executor.flags = self.flags;
-        let budget = &engine.context.budget;
-        let left = self.ticks_left.unwrap_or_else(|| budget.ticks_left());
-        let granted = match statement.steps_max {
-            0 => left,
-            steps => left.min(steps.div_ceil(STEPS_PER_TICK as u64)),
-        };
-        budget.set_ticks_left(granted);
-        let query_steps = match statement.steps_max {
-            0 => limits.steps_max,
-            steps => steps,
-        };
+        (executor.flags, executor.is_in_transaction) = (self.flags, true);
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only,
-            query_ticks: query_steps.div_ceil(STEPS_PER_TICK as u64),
             ..ExecutionSummary::default()
         };
-        let outcome = executor.run_in_transaction(statement.text, &mut summary)?;
-        let exceeded_limit = executor.exceeded_limit();
+        let outcome = executor.run_statements(statement.text, &mut summary)?;
         executor.store_counters();
         self.flags = executor.flags;
-        self.ticks_left = Some(left - granted.saturating_sub(budget.ticks_left()));
         self.read_steps += summary.read_steps;
-        let (kind, error_code) = match outcome {
-            Ok(output) => (output.outcome, None),
-            Err(failure) => {
-                let code = failure.error.code;
-                (failure.into_outcome(), Some(code))
-            }
-        };
-        let mut result = StatementResult::new(kind);
-        let is_node_local = summary.is_node_local && error_code.is_none();
-        let digest = result_digest(&result, error_code, &self.state, is_node_local);
+        let is_node_local = summary.is_node_local && outcome.is_ok();
+        let mut result =
+            StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
+        let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
+        let digest = result_digest(&result, &self.state, is_node_local);
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        let has_timed_out = statement.steps_max > 0 && budget.is_out_of_steps();
-        Ok(TransactionStepOutcome {
-            client_result: ForkStatementResult {
+        Ok(ForkStatementResult {
                 result,
-                error_code,
                 digest,
-                can_skip: !summary.must_replay,
+                can_skip: !summary.must_replay && !is_prepare_error,
                 requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
                 has_written: summary.has_written,
                 ended_transaction: engine.is_rolled_back(),
                 steps: summary.steps,
-            },
-            exceeded_limit: exceeded_limit.map(|limit| if has_timed_out { EXECUTE_TIMEOUT_MESSAGE } else { limit }),
-        })
+            })
     }
 }
 
@@ -226,17 +179,11 @@ impl TransactionRun {
 /// and is left out of the hash.
 ///
 /// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
-fn result_digest(
-    result: &StatementResult,
-    error_code: Option<i32>,
-    state: &ReplicaState,
-    is_node_local: bool,
-) -> [u8; 16] {
+fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
     if !is_node_local {
         hash.update(&result.encode_to_vec());
     }
-    hash.update(&error_code.unwrap_or_default().to_le_bytes());
     // `total_changes` is excluded because it includes rows changed by triggers and cascades, which the client never
     // saw.
     for counter in [state.last_rowid, state.changes] {
@@ -247,174 +194,66 @@ fn result_digest(
 
 /// Returns the error that COMMIT would fail with if a deferred foreign key is currently violated.
 pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlError> {
-    connection::has_deferred_violations(connection).then(|| SqlError {
-        code: SQLITE_CONSTRAINT_FOREIGNKEY,
-        message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
-    })
+    connection::has_deferred_violations(connection)
+        .then(|| SqlError::with_code(SQLITE_CONSTRAINT_FOREIGNKEY, FOREIGN_KEY_FAILED_MESSAGE))
 }
 
-impl<'a> EntryExecutor<'a> {
-    /// Executes the statements in `text` until one fails. Returns the result of the last statement executed.
-    fn run_in_transaction(
-        &mut self,
-        text: &'a Text,
-        summary: &mut ExecutionSummary,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        // SQLite stops parsing at the first NUL.
-        let sql = text.sql.split('\0').next().unwrap_or_default();
-        if AlterColumn::parse(sql).is_some() {
-            summary.record_statement(StatementFlags::SCHEMA, false, false);
-            if summary.is_read_only {
-                return Ok(Err(SqlError::new(READ_ONLY_MESSAGE).into()));
-            }
-            let mut savepoint = UnitSavepoint::default();
-            if let Some(output) = self.alter_column(sql, false, &mut savepoint)? {
-                return self.close_statement_savepoint(output, StatementFlags::SCHEMA);
-            }
-        }
-        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
-            Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(error.into())),
-        };
-        let nul_terminated = OnceCell::new();
-        let mut rest = sql;
-        loop {
-            let (statement, flags, tail) = match self.engine.prepare(rest) {
-                Ok(prepared) => prepared,
-                Err(error) => {
-                    summary.must_replay = true;
-                    return self.classify_failure(error.into());
-                }
-            };
-            self.engine.save_last_schema_rowid(flags, rest)?;
-            let output = match statement {
-                None => Ok(StatementOutput::empty()),
-                Some(statement) => self.run_in_savepoint(statement, flags, &mut bindings, summary)?,
-            };
-            if output.as_ref().is_ok_and(|output| !output.is_explain) {
-                self.engine.record_statement(flags, &rest[..rest.len() - tail.len()])?;
-            }
-            // A trailing comment must not replace the last statement's result.
-            let is_last = self.engine.is_rolled_back() || sql::tokenize(tail).all(|word| [";", "\0"].contains(&word));
-            match output {
-                Err(failure) => return self.classify_failure(failure),
-                Ok(output) if is_last => return Ok(Ok(output)),
-                // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
-                // all of the remaining SQL each time it prepares a statement.
-                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
-                Ok(_) => rest = tail,
-            }
-        }
+/// In an interactive transaction, each write runs inside its own savepoint and is validated on its own.
+impl StatementScope for ExecutionSummary {
+    /// A trailing comment must not replace the last statement's result.
+    fn has_statement(tail: &str) -> bool {
+        sql::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
     }
 
-    /// Executes one statement. A write runs inside a savepoint, so that a failure can be rolled back completely.
-    fn run_in_savepoint(
+    fn begin_statement(
         &mut self,
-        mut statement: CachedStatement<'_>,
-        flags: StatementFlags,
-        bindings: &mut Bindings<'a>,
-        summary: &mut ExecutionSummary,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        let is_explain = statement.is_explain();
-        let is_read = is_explain || statement.is_readonly();
-        let is_query = summary.record_statement(flags, is_explain, is_read);
-        if let Some(error) = disallowed_statement_error(flags, is_explain, !is_read && summary.is_read_only) {
-            return Ok(Err(error.into()));
-        }
-        self.flags = self.flags.union(flags);
-        self.reply_truncated = false;
-        if !is_read {
-            self.engine.run_internal(UNIT_SAVEPOINT.open)?;
-        }
-        // A schema change may have to rewrite rows that exceed the normal length limit.
-        let length_guard = flags
-            .has(StatementFlags::UNSPLITTABLE_DDL)
-            .then(|| self.engine.allow_long_values());
-        let length_guard = length_guard.transpose()?;
-        let before = self.engine.total_changes();
-        let budget = &self.engine.context.budget;
-        let ticks_left = budget.ticks_left();
-        if is_query {
-            budget.set_ticks_left(summary.query_ticks);
-        }
-        let output = if flags.has(StatementFlags::DROP_TABLE) {
-            self.drop_table(&mut statement, flags, bindings)
-        } else {
-            self.run_statement(&mut statement, flags, bindings)
-        };
-        drop(length_guard);
-        if is_query {
-            summary.query_ticks = budget.ticks_left();
-            budget.set_ticks_left(ticks_left);
-        }
-        summary.add_steps(u64::from(statement.steps()), is_read);
-        drop(statement);
-        // Even a SELECT can write, through a function or a virtual table.
-        let has_changed = self.engine.total_changes() != before;
-        summary.must_replay |= has_changed;
-        summary.has_written |= has_changed;
-        self.engine.finalize_changes(output.is_err())?;
-        if self.engine.is_rolled_back() || self.exceeded_limit().is_some() {
-            return Ok(output);
-        }
-        if output.is_ok() && !is_explain {
-            self.apply_side_effects(flags)?;
-        }
-        self.flag_deferred_violations();
-        self.engine.reload_schema(flags)?;
-        let violation = match &output {
-            Ok(_) => self.validate_success(flags, true)?,
-            Err(_) => self.validate_partial_write(true),
-        };
-        let output = violation.map_or(output, |error| Err(error.into()));
-        if is_read {
-            Ok(output)
-        } else {
-            self.close_statement_savepoint(output, flags)
-        }
-    }
-
-    /// Handles the effects of a successful statement that SQLite does not handle itself. Applies the setting requested
-    /// by a PRAGMA, which the authorizer turned into a no-op, and reloads the schema after ROLLBACK TO.
-    fn apply_side_effects(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::CHANGES_SETTING) {
-            // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
-            let enforces_foreign_keys = self.engine.context.settings().has(Setting::ForeignKeys);
-            let wanted = self.engine.context.requested_settings();
-            self.engine
-                .apply_settings(wanted.with(Setting::ForeignKeys, enforces_foreign_keys))?;
-        }
-        if flags.has(StatementFlags::ROLLBACK_TO) {
-            self.engine.reload_schema_after_rollback(self.flags)?;
-        }
-        Ok(())
-    }
-
-    /// Releases the savepoint around a statement if the statement's changes must be kept, and otherwise rolls back to
-    /// the savepoint.
-    fn close_statement_savepoint(
-        &mut self,
-        output: Result<StatementOutput, StatementFailure>,
-        flags: StatementFlags,
-    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
-        let keep_changes = match &output {
-            Ok(_) => true,
-            // `OR FAIL` keeps the rows written before the failing row.
-            Err(failure) => failure.error.primary_code() == SQLITE_CONSTRAINT && !self.reply_truncated,
-        };
-        if !keep_changes {
-            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
-            return Ok(output);
-        }
-        // Force virtual tables to write out their in-memory changes.
-        if flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+    ) -> Result<Option<SqlError>, Error> {
+        self.record_statement(info);
+        if let Some(error) = disallowed_statement_error(info.flags, info.is_explain, !info.is_read && self.is_read_only)
         {
-            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
-            return Ok(Err(error.into()));
+            return Ok(Some(error));
         }
-        self.engine.run_internal(UNIT_SAVEPOINT.release)?;
-        Ok(output)
+        if !info.is_read {
+            executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
+        }
+        self.total_changes_before = executor.engine.total_changes();
+        Ok(None)
+    }
+
+    fn end_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementInfo,
+        steps: u32,
+        outcome: StatementOutcome,
+    ) -> Result<StatementOutcome, Error> {
+        self.steps += u64::from(steps);
+        self.read_steps += if info.is_read { u64::from(steps) } else { 0 };
+        // Even a SELECT can write, through a function or a virtual table.
+        let has_changed = executor.engine.total_changes() != self.total_changes_before;
+        self.must_replay |= has_changed;
+        self.has_written |= has_changed;
+        if executor.engine.is_rolled_back() {
+            return Ok(outcome);
+        }
+        let violation = match &outcome {
+            Ok(_) => executor.validate_success(info.flags, true)?,
+            Err(_) => executor.validate_partial_write(true),
+        };
+        let mut outcome = violation.map_or(outcome, |error| Err(error.into()));
+        if info.is_read {
+            return Ok(outcome);
+        }
+        if executor.keeps_changes(&outcome, info.flags) {
+            match executor.engine.flush_virtual_tables(info.flags)? {
+                Ok(()) => return executor.engine.run_internal(UNIT_SAVEPOINT.release).map(|()| outcome),
+                Err(error) => outcome = Err(error.into()),
+            }
+        }
+        executor.rollback_savepoint(&UNIT_SAVEPOINT, executor.flags)?;
+        Ok(outcome)
     }
 }
 
@@ -423,10 +262,7 @@ impl<'a> EntryExecutor<'a> {
 /// `is_forbidden_write`.
 fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbidden_write: bool) -> Option<SqlError> {
     if is_forbidden_write {
-        return Some(SqlError {
-            code: SQLITE_READONLY,
-            message: READ_ONLY_MESSAGE.to_owned(),
-        });
+        return Some(SqlError::with_code(SQLITE_READONLY, READ_ONLY_MESSAGE));
     }
     let is_control = flags.is_transaction_control() && !is_explain;
     is_control.then(|| {
@@ -438,26 +274,34 @@ fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbid
     })
 }
 
+/// Returns whether a statement is a query without side effects, which need not be replayed if the database is
+/// unchanged.
+fn is_query(
+    StatementInfo {
+        flags,
+        is_explain,
+        is_read,
+        ..
+    }: StatementInfo,
+) -> bool {
+    let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
+    is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control()
+}
+
 impl ExecutionSummary {
-    /// Records a statement that is about to run. Returns whether the statement is a query without side effects, which
-    /// need not be replayed if the database is unchanged.
-    fn record_statement(&mut self, flags: StatementFlags, is_explain: bool, is_read: bool) -> bool {
-        let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
-        let is_query = is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control();
-        self.must_replay |= !is_query;
-        self.has_written |= !is_read;
+    /// Records a statement that is about to run.
+    fn record_statement(&mut self, info: StatementInfo) {
+        self.must_replay |= !is_query(info);
+        self.has_written |= !info.is_read;
         // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but
         // does not return them to the client.
-        let is_node_local = flags.has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
-        self.is_node_local = is_explain || is_node_local && !flags.has(StatementFlags::SCHEMA);
+        let is_node_local = info
+            .flags
+            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
+        self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
         self.requires_unchanged |= self.is_node_local;
-        is_query
     }
 
-    fn add_steps(&mut self, steps: u64, is_read: bool) {
-        self.steps += steps;
-        self.read_steps += if is_read { steps } else { 0 };
-    }
 }
 
 /// The outcome of replaying an interactive transaction.
@@ -501,7 +345,7 @@ impl DatabaseWriter {
             changes: transaction.changes,
             total_changes: transaction.total_changes,
         };
-        let mut run = TransactionRun::new(before, transaction.steps_max, false);
+        let mut run = TransactionRun::new(before, false);
         let settings = self.settings();
         let engine = self.engine();
         engine.apply_settings(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
@@ -580,7 +424,7 @@ impl TransactionRun {
         }
         let is_committed = all_match
             && deferred_violation_error(engine.connection()).is_none()
-            && self.flush_virtual_tables(engine)?;
+            && engine.flush_virtual_tables(self.flags)?.is_ok();
         if is_committed {
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
         } else {
@@ -616,26 +460,14 @@ impl TransactionRun {
                 kind: statement.kind(),
                 clock_us: statement.clock_us,
                 seed: statement.seed,
-                // If queries are being replayed, they took at most `REPLAYED_READ_STEPS_MAX` steps in the fork. A query
-                // that now takes twice that many steps must be reading different data, so stop it.
-                steps_max: if statement.can_skip {
-                    2 * REPLAYED_READ_STEPS_MAX
-                } else {
-                    0
-                },
             };
             let outcome = self.execute_sql(engine, limits, &timed)?;
-            let digest_matches = statement.digest == outcome.client_result.digest[..];
+            let digest_matches = statement.digest == outcome.digest[..];
             fault!(NoResultComparison, let digest_matches = true);
-            if outcome.client_result.ended_transaction || outcome.exceeded_limit.is_some() || !digest_matches {
+            if outcome.ended_transaction || !digest_matches {
                 return Ok(false);
             }
         }
         Ok(true)
-    }
-
-    /// Forces virtual tables to write out their in-memory changes. Returns whether that succeeded.
-    fn flush_virtual_tables(&self, engine: Engine<'_>) -> Result<bool, Error> {
-        Ok(!self.flags.has(StatementFlags::VIRTUAL) || engine.try_run_internal(FLUSH_SAVEPOINT.open)?.is_ok())
     }
 }

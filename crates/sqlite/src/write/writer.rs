@@ -25,7 +25,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use command::rows::CellRef;
-use command::{Position, entry, fault, sql};
+use command::{Position, entry, fault};
 use rusqlite::Connection;
 
 use crate::disk;
@@ -33,7 +33,7 @@ use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::ffi::{functions, vfs};
+use crate::ffi::{functions, savepoints, vfs};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
@@ -214,17 +214,22 @@ impl DatabaseWriter {
         }
     }
 
-    /// Begins a transaction.
+    /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
-        connection::reset_spill_count(self.cached_connection.connection());
+connection::reset_spill_count(self.cached_connection.connection());
+let engine = self.engine();
+engine.close_temp_database()?;
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
-        let engine = self.engine();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         engine.apply_settings(self.settings)?;
-        engine.run_internal("BEGIN IMMEDIATE")
+        engine.run_internal("BEGIN IMMEDIATE")?;
+        if self.captures_changes() {
+            engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
+        }
+        Ok(())
     }
 
     /// Sets the memory that each subsequent write may use, in bytes.
@@ -346,7 +351,7 @@ impl DatabaseWriter {
                 }
                 Err(error) => {
                     effect_hash.add_error(error.primary_code());
-                    OutcomeKind::Error(error.message)
+                    OutcomeKind::Error(error)
                 }
             };
             outcomes.push(StatementResult::new(kind));
@@ -420,9 +425,10 @@ impl DatabaseWriter {
 
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
-    /// which would violate determinism (invariant D3).
+    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables, because
+    /// they can be discarded only between transactions.
     pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction()
+        self.context.needs_own_transaction() || self.engine().has_temp_database()
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
@@ -572,6 +578,7 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
 pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
+    savepoints::install(connection, context)?;
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

@@ -34,7 +34,6 @@ use std::time::Duration;
 
 use command::entry::{Command, CommandAction};
 use command::request::{KeyOrigin, Statement, WriteReply};
-use command::sql;
 use parking_lot::Mutex;
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};

@@ -619,7 +619,7 @@ impl Service {
                 let key = abort.key.clone().unwrap_or_default();
                 commit_outcome_to_reply(backend.node.abort_transaction(key, caller.timeout).await?)?
             }
-            _ => unreachable!("only transaction operations are dispatched to the `session` module"),
+            _ => unreachable!("only transaction operations are dispatched to the `transaction` module"),
         };
         Ok(OperationResponse::Transaction(reply))
     }
@@ -745,9 +745,9 @@ impl Service {
                 .and_then(|served| into_transaction_reply(served.response))
                 .map(|reply| CommitOutcome::Committed(reply.index));
         }
-        if let Ok(CommitOutcome::ForeignKeyViolation(text)) = outcome {
+        if let Ok(CommitOutcome::ForeignKeyViolation(error)) = outcome {
             session.reset_idle_timer();
-            return Err(Error::new(FailureKind::Rejected, text));
+            return Err(error.into());
         }
         let reply = match outcome.and_then(commit_outcome_to_reply) {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
@@ -888,7 +888,7 @@ fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, E
             FailureKind::Unknown,
             "the outcome of this COMMIT can no longer be determined because its idempotency key may have expired",
         )),
-        CommitOutcome::ForeignKeyViolation(text) => Err(Error::new(FailureKind::Rejected, text)),
+        CommitOutcome::ForeignKeyViolation(error) => Err(error.into()),
     }
 }
 
