@@ -51,7 +51,9 @@ impl Command {
             Some(CommandAction::Transaction(transaction)) => (&[], &transaction.statements),
             _ => (&[], &[]),
         };
-        plain.iter().chain(stamped.iter().flat_map(|stamped| &stamped.statement))
+        plain
+            .iter()
+            .chain(stamped.iter().flat_map(|stamped| &stamped.statement))
     }
 
     /// Returns the command's idempotency key, if it has one.

@@ -16,6 +16,8 @@ pub const SQLITE_BUSY: i32 = 5;
 pub const SQLITE_NOMEM: i32 = 7;
 /// The statement attempted to write where only reads are allowed.
 pub const SQLITE_READONLY: i32 = 8;
+/// The statement was canceled, or ran out of time.
+pub const SQLITE_INTERRUPT: i32 = 9;
 /// The values do not match the statement's parameters.
 pub const SQLITE_RANGE: i32 = 25;
 

@@ -115,8 +115,8 @@ impl Error {
             FailureKind::Rejected
             | FailureKind::Conflict
             | FailureKind::TooLarge
-| FailureKind::WriteTimeout
-| FailureKind::WriteDiscarded
+            | FailureKind::WriteTimeout
+            | FailureKind::WriteDiscarded
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
@@ -187,7 +187,7 @@ impl From<store::Error> for Error {
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
             E::WriteTimeout => FailureKind::WriteTimeout,
-error if error.is_discarded_write() => FailureKind::WriteDiscarded,
+            error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }

@@ -214,7 +214,9 @@ impl Service {
 
     /// Returns the writes that are waiting or executing on this node. Only the leader has any.
     pub fn active_writes(&self) -> Vec<node::ActiveWrite> {
-        self.backend().map(|backend| backend.node.active_writes()).unwrap_or_default()
+        self.backend()
+            .map(|backend| backend.node.active_writes())
+            .unwrap_or_default()
     }
 
     /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.

@@ -435,7 +435,10 @@ async fn propose_batch(
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
         if reply.as_ref().is_ok_and(sql::is_aborted) {
-            reply = Err(Error::new(FailureKind::WriteDiscarded, "the leader discarded the write"));
+            reply = Err(Error::new(
+                FailureKind::WriteDiscarded,
+                "the leader discarded the write",
+            ));
         }
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
             && matches!(error.kind(), FailureKind::WriteTimeout | FailureKind::WriteDiscarded)

@@ -444,7 +444,7 @@ impl<'s> RetryState<'s> {
             leader_hint: None,
             transfer_deadline: None,
             attempts: 0,
-no_responses: 0,
+            no_responses: 0,
             has_retried: false,
             unreachable_error: None,
             no_response_error: None,
@@ -483,7 +483,9 @@ no_responses: 0,
         }
         let remaining = self.deadline.saturating_duration_since(Instant::now());
         forwarded.timeout_ms = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX).max(1);
-        let result = self.backend.forward(leader, forwarded, self.attempts, self.deadline)
+        let result = self
+            .backend
+            .forward(leader, forwarded, self.attempts, self.deadline)
             .await;
         self.attempts += 1;
         let served_by = Some(leader.address.clone());
@@ -508,7 +510,7 @@ no_responses: 0,
             }
             Err(PeerError::NoResponse { address, cause }) => {
                 debug!(%address, %cause, "no response from leader");
-self.no_responses += 1;
+                self.no_responses += 1;
                 self.no_response_error = Some(if forwarded.operation.as_ref().is_some_and(Operation::is_read) {
                     Error::new(
                         FailureKind::Rejected,
@@ -551,7 +553,8 @@ self.no_responses += 1;
         let now = Instant::now();
         let is_safe = forwarded.operation.as_ref().is_some_and(|operation| {
             let may_crash_leader = || operation.execution_time_max(&self.backend.node).is_some();
-            operation.retryability() == Retryability::Safe && !(self.no_responses >= NO_RESPONSES_MAX && may_crash_leader())
+            operation.retryability() == Retryability::Safe
+                && !(self.no_responses >= NO_RESPONSES_MAX && may_crash_leader())
         });
         let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);
         if is_expired || (self.no_response_error.is_some() && !is_safe) {

@@ -14,7 +14,9 @@ use std::time::{Duration, Instant};
 use auth::Permission;
 use command::entry::AbortTransaction;
 use command::error::{SQLITE_INTERRUPT, SqlError};
-use command::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest};
+use command::request::{
+    IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest,
+};
 use command::rows::RowEncoder;
 use sqlite::QueryOptions;
 use store::node::write_queue::WriteOptions;
@@ -30,7 +32,8 @@ use crate::{Backend, Caller, Served, Service, authorize};
 #[cfg(test)]
 mod tests;
 
-const LEADER_FAILED_MESSAGE: &str = "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
+const LEADER_FAILED_MESSAGE: &str =
+    "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -107,12 +110,16 @@ impl Service {
         let started_at = tokio::time::Instant::now();
         let mut forwarded = ForwardedRequest::from(operation);
         let served = self.run(caller, &mut forwarded, encoder).await;
-        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation) else {
+        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation)
+        else {
             return served;
         };
         let timeout = caller.timeout.saturating_sub(started_at.elapsed());
         // A client's own key stays unresolved, so that the client can still retry the write.
-        let key = sql.key.clone().filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
+        let key = sql
+            .key
+            .clone()
+            .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
         let reply = match (error.kind(), key) {
             (FailureKind::WriteTimeout, _) => make_timeout_reply(&sql, error),
             (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
@@ -136,7 +143,11 @@ impl Service {
 
     /// Determines the outcome of the write with `key` without running the write. Returns its reply, or `None` if it had
     /// no effect and never will.
-    pub(crate) async fn resolve_write(&self, caller: &Caller, key: IdempotencyKey) -> Result<Option<WriteReply>, Error> {
+    pub(crate) async fn resolve_write(
+        &self,
+        caller: &Caller,
+        key: IdempotencyKey,
+    ) -> Result<Option<WriteReply>, Error> {
         let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
         let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
         Ok(Some(reply).filter(|reply| !is_aborted(reply)))
@@ -269,7 +280,13 @@ fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
     let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
     let count = if sql.atomic { 1 } else { statements.count().max(1) };
     WriteReply {
-        outcomes: vec![StatementResult::new(OutcomeKind::Error(SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))); count],
+        outcomes: vec![
+            StatementResult::new(OutcomeKind::Error(SqlError::with_code(
+                SQLITE_INTERRUPT,
+                error.to_string()
+            )));
+            count
+        ],
         ..WriteReply::default()
     }
 }

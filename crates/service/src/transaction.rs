@@ -502,7 +502,7 @@ impl Service {
             token,
             statements,
             kind: kind.into(),
- db_timeout_us: 0,
+            db_timeout_us: 0,
         };
         self.run_on_owner(caller, Operation::Transact(statements)).await
     }

@@ -47,9 +47,9 @@ use crate::read::pool::ReaderPool;
 use crate::system_tables;
 use crate::write::authorizer::{EnabledSettings, Setting};
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
+use crate::write::interrupt::Interrupt;
 use crate::write::transaction::{self, TimedStatement, TransactionRun};
 use crate::write::writer;
-use crate::write::interrupt::Interrupt;
 
 #[cfg(test)]
 mod tests;
@@ -425,13 +425,12 @@ impl ForkSnapshot {
             let at = offset + filled as u64;
             let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
             let mut copied = 0;
-let read = 
-                system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
-                    if let [CellRef::Blob(page)] = row {
-                        copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
-                        buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
-                    }
-                });
+            let read = system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
+                if let [CellRef::Blob(page)] = row {
+                    copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
+                    buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
+                }
+            });
             let message = match read {
                 Ok(()) if copied > 0 => {
                     filled += copied;
@@ -541,10 +540,7 @@ impl Fork {
     /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an
     /// exceeded limit. The result code cannot distinguish these cases, because SQLite may return any code after an
     /// abort or an exceeded limit.
-    fn classify_outcome(
-        &self,
-        outcome: Result<ForkStatementResult, Error>,
-    ) -> Result<ForkStatementResult, ForkError> {
+    fn classify_outcome(&self, outcome: Result<ForkStatementResult, Error>) -> Result<ForkStatementResult, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
         }

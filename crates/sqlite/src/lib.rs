@@ -45,12 +45,10 @@ pub use crate::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::error::Error;
 pub use crate::extensions::{Extensions, LocalExtension};
 pub use crate::ffi::connection::CheckpointProgress;
-pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::mark_file_on_fatal_signal;
+pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
-pub use crate::fork::{
-    Fork, ForkError, ForkHandle, ForkOptions, ForkPool, ForkStatementResult,
-};
+pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool, ForkStatementResult};
 pub use crate::generations::{Generation, GenerationStore, PendingGeneration};
 pub use crate::open::{DatabaseOptions, SqlLimits};
 pub use crate::read::authorizer::{ForbiddenStatement, SqlClass, StatementDescription};
@@ -63,11 +61,11 @@ pub use crate::transfer::stream::{
 };
 pub use crate::write::changes::EncodedGroup;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
+pub use crate::write::interrupt::Interrupt;
 pub use crate::write::script::ScriptOutcome;
 pub use crate::write::transaction::{CONFLICT_CODE, ReplayOutcome};
 pub use crate::write::values::{reply_bytes, result_bytes};
 pub use crate::write::writer::DatabaseWriter;
-pub use crate::write::interrupt::Interrupt;
 
 /// Returns the version of the bundled SQLite, such as `3.54.0`.
 pub fn version() -> &'static str {

@@ -109,7 +109,7 @@ impl Config {
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
             write_timeout: Duration::from_secs(60),
-write_timeout_max: Duration::ZERO,
+            write_timeout_max: Duration::ZERO,
             key_age_max: Duration::ZERO,
             key_bytes_max: 0,
             readers_max: 256,

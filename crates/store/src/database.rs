@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
-    DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock,
-    PendingGeneration, ReaderPool, ReaderPoolOptions,
+    DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
+    ReaderPool, ReaderPoolOptions,
 };
 
 use crate::apply::GenerationSwitch;
@@ -74,7 +74,11 @@ impl Databases {
         let readers = Arc::new(readers);
         Ok(Self {
             generations: Mutex::new(generations),
-            forks: Arc::new(ForkPool::new(readers.clone(), options.clone(), config.transactions.open_max)),
+            forks: Arc::new(ForkPool::new(
+                readers.clone(),
+                options.clone(),
+                config.transactions.open_max,
+            )),
             readers,
             options,
             compresses_transfers: config.compresses_databases,

@@ -191,9 +191,9 @@ impl Error {
             | Self::NoPeer
             | Self::TooLarge { .. }
             | Self::WriteTimeout
-| Self::WriteCanceled
-| Self::WriteTooExpensive(_)
-| Self::WriteCrashes
+            | Self::WriteCanceled
+            | Self::WriteTooExpensive(_)
+            | Self::WriteCrashes
             | Self::TransactionConflict
             | Self::TransactionAborted(_)
             | Self::TransactionBusy

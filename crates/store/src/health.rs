@@ -190,7 +190,7 @@ impl ReplicaHealth {
             delivered: 0,
             wants_changes: false,
             entry_memory_max: i64::MAX,
- request_crashes: Vec::new(),
+            request_crashes: Vec::new(),
         }
     }
 

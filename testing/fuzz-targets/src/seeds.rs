@@ -9,7 +9,7 @@ use cluster::message::{
 use cluster::secret::SecretRecord;
 use command::entry::{
     AbortTransaction, ClusterSettings, Command, CommandAction, ExtensionId, LoadChunk, LoadEntry, LoadFormat,
-    SettingsChange, SkipEntry, TransactionCommit, TransactionStatement,
+    SettingsChange, TransactionCommit, TransactionStatement,
 };
 use command::request::{
     Cell, ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row,
@@ -463,7 +463,6 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
             bytes: "piece".into(),
         }),
         Operation::Load(load),
-        Operation::Skip(operation::SkipRequest { index: 4, force: false }),
         Operation::ChangeSettings(sample_settings_change()),
     ]
     .into_iter()
@@ -516,7 +515,6 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         kind: RequestKind::Request.into(),
         clock_us: -1,
         seed: 5,
-        steps_max: 100,
         key: Some(make_idempotency_key(KeyOrigin::Client(ClientKey {
             key: "k".to_owned(),
             body_hash: 3,
@@ -535,7 +533,6 @@ fn sample_commands() -> impl Iterator<Item = Command> {
     let actions = [
         None,
         Some(CommandAction::Write(write)),
-        Some(CommandAction::Skip(SkipEntry { index: 4 })),
         Some(CommandAction::Settings(sample_settings())),
         Some(CommandAction::Chunk(LoadChunk {
             load_id: 5,

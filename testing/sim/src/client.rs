@@ -23,8 +23,9 @@ use crate::workload::{self, IdBase};
 use crate::world::World;
 use crate::{edge_cases, sql};
 
-mod api;
+pub mod api;
 mod interactive;
+mod interrupted;
 mod lists;
 mod queue;
 mod registers;
@@ -138,6 +139,7 @@ impl SimClient {
                 (6, 6),
                 (30, 7),
                 (20, 8),
+                (4, 9),
             ]) {
                 0 => self.run_write().await,
                 1 => self.run_read(true).await,
@@ -147,6 +149,7 @@ impl SimClient {
                 6 => self.resend_keyed_write().await,
                 7 => self.run_register_operation().await,
                 8 => self.run_list_transaction().await,
+                9 => self.run_interrupted_write().await,
                 _ => self.send_edge_case_request().await,
             }
             drop(permit);
@@ -481,18 +484,19 @@ fn is_any_database_corrupt(world: &World) -> bool {
 
 /// Returns whether `error` guarantees that nothing was appended to the log.
 pub fn is_rejection(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::NotLeader { .. }
-            | Error::EnqueueTimeout
-            | Error::TransferInProgress
-            | Error::Overloaded(_)
-            | Error::DiskFull { .. }
-            | Error::ApplyPaused(_)
-            | Error::NotOpen
-            | Error::NotReady
-            | Error::TooLarge { .. }
-    )
+    error.is_discarded_write()
+        || matches!(
+            error,
+            Error::NotLeader { .. }
+                | Error::EnqueueTimeout
+                | Error::TransferInProgress
+                | Error::Overloaded(_)
+                | Error::DiskFull { .. }
+                | Error::ApplyPaused(_)
+                | Error::NotOpen
+                | Error::NotReady
+                | Error::TooLarge { .. }
+        )
 }
 
 fn make_idempotency_key(id: WriteId) -> IdempotencyKey {

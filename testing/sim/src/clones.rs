@@ -164,7 +164,6 @@ async fn open_clone_node(
         runner: Runner::Inline,
         machine: store::environment::HostMachine {
             boot_id: "copy".to_owned(),
-            memory_bytes: 0,
         },
         crash_guard: Arc::default(),
     };

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::SettingsChange;
-use command::request::{Cell, OutcomeKind, RequestKind, Statement, Value};
+use command::request::{Cell, RequestKind, Statement, Value};
 use http::json::changes::ChangeView;
 use mutation::Mutation;
 use service::MemoryReservation;
@@ -44,15 +44,11 @@ const CAPTURE_OFF_ONE_IN: u64 = 40;
 /// Timeout for enabling or disabling change capture, and for the writes that test the new setting.
 const CAPTURE_TOGGLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Statements that create and fill a table. Its size is chosen so that `DELETE FROM` fits in [`DELETE_STEP_BUDGET`] if
-/// SQLite truncates the table, but not if SQLite deletes row by row, as it does while changes are captured.
+/// Statements that create and fill a table.
 const FILL_TABLE_SQL: [&str; 2] = [
     "CREATE TABLE IF NOT EXISTS emptied(a INTEGER PRIMARY KEY)",
     "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<3000) INSERT OR IGNORE INTO emptied SELECT i FROM n",
 ];
-
-/// The budget, in SQLite VM steps, for the DELETE that empties the table that [`FILL_TABLE_SQL`] creates.
-const DELETE_STEP_BUDGET: u64 = 4096;
 
 /// A multiset of rows: maps a table name and a formatted row to the number of occurrences.
 type RowCounts = BTreeMap<(String, String), u64>;
@@ -140,28 +136,19 @@ impl FeedConsumer {
             };
             // If the settings change fails, a later poll tries again.
             let _ = leader.node.change_settings(change, CAPTURE_TOGGLE_TIMEOUT).await;
-            self.delete_near_budget(&leader.node).await;
+            Self::fill_and_empty_table(&leader.node).await;
         }
     }
 
-    /// Runs a DELETE that stays within its budget of SQLite VM steps only while change capture is disabled. The
-    /// replicas therefore diverge unless they all enable or disable capture at the same log entry.
-    async fn delete_near_budget(&self, leader: &Node) {
-        let fill = leader.stamp(FILL_TABLE_SQL.map(Statement::new).to_vec(), RequestKind::Execute, true);
-        if leader.write(fill, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {
-            return;
-        }
-        let mut delete = leader.stamp(vec![Statement::new("DELETE FROM emptied")], RequestKind::Execute, true);
-        delete.steps_max = DELETE_STEP_BUDGET;
-        let Ok(reply) = leader.write(delete, CAPTURE_TOGGLE_TIMEOUT).await else {
-            return;
-        };
-        match reply.outcomes.first().and_then(|outcome| outcome.kind.as_ref()) {
-            Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within step budget"),
-            Some(OutcomeKind::Error(error)) if error.message == "execute timeout" => {
-                self.world.counts.add("deletes exceeding step budget")
+    /// Runs a DELETE for which SQLite truncates the table while change capture is disabled, and deletes row by row
+    /// otherwise.
+    async fn fill_and_empty_table(leader: &Node) {
+        for statements in [&FILL_TABLE_SQL[..], &["DELETE FROM emptied"]] {
+            let statements = statements.iter().copied().map(Statement::new).collect();
+            let write = leader.stamp(statements, RequestKind::Execute, true);
+            if leader.write(write, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {
+                return;
             }
-            _ => {}
         }
     }
 

@@ -32,8 +32,6 @@ const EXPECTED_EVENTS: &[&str] = &[
     "clock drift",
     "clock jump",
     "disrupted election",
-    "deletes exceeding step budget",
-    "deletes within step budget",
     "disk error",
     "divergence",
     "edge case requests",
@@ -70,6 +68,8 @@ const EXPECTED_EVENTS: &[&str] = &[
     "max snapshots per process",
     "transfer",
     "verifications",
+    "writes canceled",
+    "writes timed out",
     "wrong clock",
 ];
 

@@ -27,7 +27,7 @@ use sqlite::transfer::load;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::bit_rot::CorruptionKind;
-use crate::poison::Poison;
+use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, IoOutcome, SimProcess};
 use crate::rng::SeededRng;
 use crate::trace::Trace;
@@ -50,7 +50,7 @@ pub struct ProcessFiles {
     dir: PathBuf,
     process: Arc<SimProcess>,
     trace: Trace,
-    poison: Arc<Poison>,
+    poison: PoisonTrigger,
     /// Whether the next page read crashes the process.
     crashes_on_read: AtomicBool,
     /// Number of further fsyncs that succeed before the injected failure, or `None` if no failure is scheduled.
@@ -194,7 +194,7 @@ impl ProcessFiles {
         files: MachineFiles,
         dir: PathBuf,
         process: Arc<SimProcess>,
-        (trace, poison): (Trace, Arc<Poison>),
+        (trace, poison): (Trace, PoisonTrigger),
     ) -> ProcessFiles {
         ProcessFiles {
             files,
@@ -338,7 +338,7 @@ impl FileFaults for ProcessFiles {
             self.trace.hash_event("no room", &[offset], &[]);
             return FaultAction::Full;
         }
-        if path_ends_with(path, b"-wal") && self.poison.is_triggered_by(data) {
+        if path_ends_with(path, b"-wal") && self.poison.record_if_triggered(data) {
             self.process.crash_now(CrashKind::Kill);
         }
         self.trace.hash_event("data", &[offset], &xxh3_64(data).to_le_bytes());

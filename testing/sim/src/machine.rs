@@ -33,6 +33,7 @@ use crate::disk::ProcessDisk;
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::network::MachineId;
+use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, SimProcess};
 use crate::release::{self, InstalledRelease};
 use crate::rng::SeededRng;
@@ -417,13 +418,18 @@ impl Machine {
         if crash.is_some() {
             world.counts.add("restarts");
         }
-        let shared = (trace.clone(), world.poison.clone());
+        let guard = Arc::<CrashGuard>::default();
+        let poison = PoisonTrigger {
+            poison: world.poison.clone(),
+            machine: self.id,
+            crash_guard: guard.clone(),
+        };
+        let shared = (trace.clone(), poison);
         let files = ProcessFiles::new(self.files.clone(), dir.clone(), process.clone(), shared);
         let files = Arc::new(files);
         sqlite::disk::install_faults(dir.clone(), files.clone());
         world.network.listen(self.id, process.clone(), None);
         let transport = world.network.transport(self.id, process.clone());
-        let guard = Arc::<CrashGuard>::default();
         let environment = Environment {
             transport: Arc::new(transport.clone()),
             disk: Arc::new(ProcessDisk::new(disk.clone(), process.clone(), world.trace.clone())),
@@ -432,7 +438,6 @@ impl Machine {
             runner: Runner::Inline,
             machine: store::environment::HostMachine {
                 boot_id: boots.to_string(),
-                memory_bytes: 0,
             },
             crash_guard: guard.clone(),
         };

@@ -500,8 +500,8 @@ impl Nemesis {
         }
     }
 
-    /// Injects one of two faults: a poisoned entry, which crashes every process that applies it, or a one-time crash on
-    /// a page read. The node must not treat the one-time crash as a poisoned entry.
+    /// Injects a poisoned request, a poisoned entry (see [`poison`]), or a one-time crash on a page read.
+    /// The node must not treat the one-time crash as a poisoned entry.
     async fn inject_poison(&mut self, machine: MachineId) {
         if self.rng.one_in(3) {
             if let Some(running) = self.world.machines[machine].running() {
@@ -509,9 +509,14 @@ impl Nemesis {
                 running.files.crash_on_read();
             }
         } else if self.can_lose_one_node().await {
-            self.record_fault("poisoned entry", machine);
-            let rng = SeededRng::new(self.rng.next_u64(), "poison");
-            tokio::spawn(poison::inject_poisoned_entry(self.world.clone(), rng));
+            if self.rng.one_in(2) {
+                self.record_fault("poisoned request", machine);
+                let rng = SeededRng::new(self.rng.next_u64(), "poison");
+                tokio::spawn(poison::send_poisoned_request(self.world.clone(), rng));
+            } else {
+                self.record_fault("poisoned entry", machine);
+                tokio::spawn(poison::inject_poisoned_entry(self.world.clone(), machine));
+            }
         }
     }
 

@@ -79,7 +79,7 @@ pub enum SimFault {
     FullDisk,
     /// All processes crash, one machine is lost, and the other two recover the cluster without it.
     Recovery,
-    /// An entry crashes every process that applies it.
+    /// A write crashes every leader that executes it, or one machine that applies it.
     Poison,
 }
 
@@ -122,7 +122,7 @@ const RECOVERY_ONE_IN: u64 = 12;
 /// The maximum number of voters, which is the number of machines. Most seeds use this number.
 const VOTERS_MAX: usize = 3;
 /// In the seeds that enable poisoned entries, about one fault in this many is a [`SimFault::Poison`]. Each poisoned
-/// entry crashes every machine several times.
+/// write causes several crashes.
 const POISON_ONE_IN: u64 = 12;
 
 /// The kind of requests that clients send.

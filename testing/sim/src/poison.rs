@@ -1,152 +1,150 @@
-//! Injects a poisoned entry, which crashes every process that applies it, as a bug in SQLite would (invariant D13).
+//! Injects writes that crash the process that executes them, as a bug in SQLite would (invariant D13).
 //!
 //! ```text
-//!  poisoned write ─► log ─► each process crashes in apply ─► all nodes block ─┬─ an operator skips the entry
-//!                                                                             └─ the fault is cleared; an operator retries
+//!  poisoned request ─► crashes each leader that executes it ─► never logged; rejected after two crashes
+//!  poisoned entry ───► commits, and crashes only one machine ─► that node blocks the entry and resyncs
 //! ```
 //!
-//! Production code needs no hook for this: the simulated disk crashes any process that writes the text `POISON_MARKER`
-//! to SQLite's WAL.
+//! Production code needs no hook for this: the simulated disk crashes a process that writes a marker text to SQLite's
+//! WAL.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use command::request::{RequestKind, Statement};
-use store::Error;
-use store::member::SkipCheck;
+use parking_lot::Mutex;
+use store::environment::crash_guard::CrashGuard;
 use tokio::time::{sleep, timeout};
 
+use crate::client::api::{HttpOutcome, post_statements};
 use crate::machine::RunningNode;
+use crate::network::MachineId;
+use crate::process::CrashKind;
 use crate::rng::SeededRng;
 use crate::world::World;
 
-/// The text that identifies a poisoned entry. No other write contains it.
-const POISON_MARKER: &str = "this text crashes the writer";
+/// The texts that identify a poisoned request and a poisoned entry. No other write contains them.
+const REQUEST_MARKER: &str = "this text crashes every writer";
+const ENTRY_MARKER: &str = "this text crashes one writer";
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Number of times that a client sends a poisoned request.
+const REQUEST_ATTEMPTS_MAX: u32 = 12;
 
-/// Maximum time until all nodes are blocked on the entry. Each process crashes up to three times, and others may be
-/// down in the meantime.
-const ALL_BLOCKED_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Timeout for a write or a skip request.
-const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum time until a machine is blocked on a poisoned entry. Its process crashes up to three times.
+const BLOCKED_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Timeout for a write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The minimum number of crashes during disk operations that explains why a node is blocked on a harmless entry. By
 /// coincidence, all of those crashes may have happened while the node applied the same entry.
 const COINCIDENTAL_CRASHES_MIN: u64 = 2;
 
-/// The state of the poisoned entry fault.
+/// The state of the poison faults.
 #[derive(Default)]
 pub struct Poison {
-    is_armed: AtomicBool,
+    /// Whether a poisoned request has been sent. It stays poisonous, because a node may still resend it.
+    has_request: AtomicBool,
+    /// The machine that crashes on a poisoned entry.
+    victim: Mutex<Option<MachineId>>,
     /// Number of poisoned entries so far.
-    count: AtomicU64,
+    entry_count: AtomicU64,
+}
+
+/// Decides whether a write to the WAL crashes one process.
+pub struct PoisonTrigger {
+    /// The state of the faults.
+    pub poison: Arc<Poison>,
+    /// The machine on which the process runs.
+    pub machine: MachineId,
+    /// The process's crash guard.
+    pub crash_guard: Arc<CrashGuard>,
+}
+
+impl PoisonTrigger {
+    /// Returns whether writing `data` crashes the process. If so, leaves the sign that a fatal signal would leave.
+    pub fn record_if_triggered(&self, data: &[u8]) -> bool {
+        let is_triggered = self.poison.is_triggered_by(self.machine, data);
+        if is_triggered {
+            self.crash_guard.record_crash();
+        }
+        is_triggered
+    }
 }
 
 impl Poison {
-    /// Returns whether writing `data` crashes the process.
-    pub fn is_triggered_by(&self, data: &[u8]) -> bool {
-        self.is_armed.load(Ordering::Relaxed)
-            && data
-                .windows(POISON_MARKER.len())
-                .any(|part| part == POISON_MARKER.as_bytes())
+    fn is_triggered_by(&self, machine: MachineId, data: &[u8]) -> bool {
+        let contains = |marker: &str| data.windows(marker.len()).any(|part| part == marker.as_bytes());
+        self.has_request.load(Ordering::Relaxed) && contains(REQUEST_MARKER)
+            || *self.victim.lock() == Some(machine) && contains(ENTRY_MARKER)
     }
 
-    /// Clears the fault, so that retrying the entry succeeds.
+    /// Makes poisoned entries harmless.
     pub fn disarm(&self) {
-        self.is_armed.store(false, Ordering::Relaxed);
+        *self.victim.lock() = None;
     }
 
     /// Returns whether a node may legitimately be blocked on an entry, given that its machine crashed `crashes` times
     /// during disk operations.
     pub fn explains_blocked_entry(&self, crashes: u64) -> bool {
-        self.count.load(Ordering::Relaxed) > 0 || crashes >= COINCIDENTAL_CRASHES_MIN
+        self.entry_count.load(Ordering::Relaxed) > 0 || crashes >= COINCIDENTAL_CRASHES_MIN
     }
 }
 
-/// Writes a poisoned entry, waits until all nodes are blocked on it, and then either skips the entry or only clears the
-/// fault. Does nothing if another poisoned entry is still active.
-pub async fn inject_poisoned_entry(world: Arc<World>, mut rng: SeededRng) {
-    let Some((_, leader)) = world.leader() else { return };
-    if world.poison.is_armed.swap(true, Ordering::Relaxed) {
-        return;
-    }
-    world.poison.count.fetch_add(1, Ordering::Relaxed);
-    let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{POISON_MARKER}')"));
-    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
-    // Ignore the result. The node is expected to crash before it can reply.
-    let _ = timeout(OPERATION_TIMEOUT, leader.node.write(write, OPERATION_TIMEOUT)).await;
-    if let Ok(index) = timeout(ALL_BLOCKED_TIMEOUT, wait_all_blocked(&world)).await {
-        world.counts.add("entries blocked on all nodes");
-        check_writes_rejected(&world).await;
-        if rng.one_in(2) {
-            skip_blocked_entry(&world, index).await;
+/// Keeps sending a poisoned request to random nodes, as a careless client would, until the cluster rejects it.
+pub async fn send_poisoned_request(world: Arc<World>, mut rng: SeededRng) {
+    world.poison.has_request.store(true, Ordering::Relaxed);
+    // The row is larger than the page cache, so it reaches the WAL while the leader executes the statement.
+    let count = rng.between(100_000, 110_000);
+    let sql = format!("INSERT INTO bulk(data) VALUES(replace(hex(zeroblob({count})), '00', '{REQUEST_MARKER}'))");
+    let statements = [Statement::new(sql)];
+    for _ in (0..REQUEST_ATTEMPTS_MAX).take_while(|_| world.is_fault_phase()) {
+        let request = ("/db/execute?timeout=3s", &statements[..], None);
+        let machine = rng.index(world.machines.len());
+        if let HttpOutcome::Response(response) = post_statements(&world, machine, request, WRITE_TIMEOUT).await {
+            let body = String::from_utf8_lossy(&response.body);
+            if body.contains("has crashed the server twice") {
+                return world.counts.add("poisoned requests rejected");
+            }
+            if body.contains("rows_affected") {
+                return world.fail(format!("a poisoned request succeeded: {body}"));
+            }
         }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Writes an entry that crashes only `victim`, and waits until that machine is blocked on the entry. Does nothing if
+/// another poisoned entry is still active.
+pub async fn inject_poisoned_entry(world: Arc<World>, victim: MachineId) {
+    let Some((_, leader)) = world.leader().filter(|_| world.poison.victim.lock().is_none()) else {
+        return;
+    };
+    *world.poison.victim.lock() = Some(victim);
+    world.poison.entry_count.fetch_add(1, Ordering::Relaxed);
+    let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{ENTRY_MARKER}')"));
+    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
+    // Ignore the result, because the leader may be the victim.
+    let _ = timeout(WRITE_TIMEOUT, leader.node.write(write, WRITE_TIMEOUT)).await;
+    let is_blocked = |running: RunningNode| running.node.status().blocked_entry.is_some();
+    let blocked = async {
+        while !world.machines[victim].running().is_some_and(is_blocked) {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    if timeout(BLOCKED_TIMEOUT, blocked).await.is_ok() {
+        world.counts.add("poisoned entries blocked");
     }
     world.poison.disarm();
 }
 
-/// Waits until all nodes are blocked on the same entry, and returns its index.
-async fn wait_all_blocked(world: &World) -> u64 {
-    loop {
-        let blocked_index = |running: &RunningNode| running.node.status().blocked_entry;
-        let running: Vec<_> = world.machines.iter().filter_map(|machine| machine.running()).collect();
-        if let Some(index) = running.first().and_then(blocked_index)
-            && running.len() == world.machines.len()
-            && running.iter().all(|running| blocked_index(running) == Some(index))
-        {
-            return index;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Checks that a blocked leader rejects new writes instead of letting them wait.
-async fn check_writes_rejected(world: &World) {
-    let Some((_, RunningNode { process, node, .. })) = world.leader() else {
-        return;
-    };
-    let write = node.stamp(vec![crate::world::make_filler_write()], RequestKind::Execute, true);
-    let result = node.write(write, OPERATION_TIMEOUT).await;
-    let is_rejected = matches!(
-        result,
-        Err(Error::ApplyPaused(_) | Error::TransferInProgress | Error::NotLeader { .. })
-    );
-    if !is_rejected && process.is_alive() && node.status().blocked_entry.is_some() {
-        world.fail(format!(
-            "{} is blocked on an entry, but did not reject a write: {result:?}",
-            process.name
-        ));
-    }
-}
-
-/// Repeatedly requests a skip of entry `index`, with the usual safety checks, until all nodes are past the entry or the
-/// fault phase ends.
-async fn skip_blocked_entry(world: &World, index: u64) {
-    while world.is_fault_phase() {
-        if let Some((_, leader)) = world.leader() {
-            let skipped = leader
-                .node
-                .skip_entry(index, SkipCheck::CheckVoters, OPERATION_TIMEOUT)
-                .await;
-            let summary = skipped.map_or_else(|error| error.to_string(), |reply| format!("by {}", reply.index));
-            world.trace.record_line("ops", format_args!("skip {index}: {summary}"));
-        }
-        let running: Vec<_> = world.machines.iter().filter_map(|machine| machine.running()).collect();
-        if running.len() == world.machines.len() && running.iter().all(|running| running.node.applied() >= index) {
-            world.counts.add("blocked entries skipped");
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Makes one node retry its blocked entry, as an operator would. Does nothing if the fault is still active, or if
-/// another node has applied the entry and can supply its database.
-pub fn retry_blocked_entry(world: &World) {
-    if world.poison.is_armed.load(Ordering::Relaxed) {
+/// Restarts one node so that it retries its blocked entry, as an operator would. Does nothing if the fault is still
+/// active, or if another voter has applied the entry and can supply its database.
+pub fn restart_blocked_node(world: &World) {
+    if world.poison.victim.lock().is_some() {
         return;
     }
     // The other nodes resync from the leader, so the retry must happen on a node that can become the leader.
@@ -156,14 +154,12 @@ pub fn retry_blocked_entry(world: &World) {
         let Some(index) = node.status().blocked_entry else {
             continue;
         };
-        let is_applied = voters.iter().any(|other| other.node.applied() >= index);
-        if !is_applied && node.retry_blocked_entry(index).is_ok() {
+        if voters.iter().all(|other| other.node.applied() < index) {
             world.counts.add("blocked entries retried");
             world
                 .trace
-                .record_line("ops", format_args!("{} retries entry {index}", process.name));
-            // One retry is enough, because the other nodes resync from a node that has applied the entry.
-            return;
+                .record_line("ops", format_args!("{} restarts to retry entry {index}", process.name));
+            return process.crash_now(CrashKind::Kill);
         }
     }
 }

@@ -90,7 +90,7 @@ pub struct World {
     pub active_clones: AtomicU64,
     /// The directory for the simulator's own files.
     pub scratch: PathBuf,
-    /// The state of the fault that injects a poisoned entry, i.e. an entry that crashes every process that applies it.
+    /// The state of the faults that inject writes which crash the process that executes them.
     pub poison: Arc<Poison>,
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
@@ -591,7 +591,7 @@ pub fn make_filler_write() -> Statement {
 async fn run_operator(world: Arc<World>) {
     loop {
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
-        poison::retry_blocked_entry(&world);
+        poison::restart_blocked_node(&world);
         let Some((_, leader)) = world.leader() else { continue };
         let members = leader.node.members();
         for machine in &world.machines {

@@ -54,6 +54,21 @@ fn detects_an_acknowledgment_before_quorum() {
 }
 
 #[test]
+fn detects_a_sqlite_commit_before_quorum() {
+    assert_detected("commit-before-quorum", "1..30", &[""]);
+}
+
+#[test]
+fn detects_an_open_transaction_that_outlives_its_entries() {
+    assert_detected("keep-open-transaction", "1..30", &[""]);
+}
+
+#[test]
+fn detects_a_proposal_that_was_not_executed() {
+    assert_detected("propose-without-executing", "1..30", &["exceeded its timeout"]);
+}
+
+#[test]
 fn detects_a_purge_before_sqlite_is_durable() {
     assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }

@@ -371,7 +371,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         qualify_columns: request.params.has_flag("qualify_columns"),
         timings: request.params.has_flag("timings"),
         application_tables: request.params.has_flag("run"),
-..SqlRequest::default()
+        ..SqlRequest::default()
     })
 }
 

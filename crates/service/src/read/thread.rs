@@ -64,7 +64,9 @@ pub(super) async fn run<E: ResultEncoder>(
     let reads = service.reads();
     let cancel = CancelOnDrop(QueryCancelToken::new());
     let id = backend.node.next_query_id();
-    let registered = reads.queries.register(id, query.statements, query.caller, cancel.0.clone());
+    let registered = reads
+        .queries
+        .register(id, query.statements, query.caller, cancel.0.clone());
     let registered = registered.ok_or_else(|| read_error(sqlite::Error::Busy))?;
     let permit = reads.admit(query.options.deadline).await?;
     let (tx, start) = oneshot::channel();

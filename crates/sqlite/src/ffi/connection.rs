@@ -115,7 +115,10 @@ unsafe extern "C" fn on_update(
 
 /// Installs the preupdate hook if `context` captures changes, and removes it otherwise.
 pub(crate) fn install_preupdate_hook(connection: &Connection, context: &WriterContext) {
-    let hook = context.row_changes.is_enabled().then_some(on_preupdate as PreupdateHook);
+    let hook = context
+        .row_changes
+        .is_enabled()
+        .then_some(on_preupdate as PreupdateHook);
     let data = ptr::from_ref(context).cast_mut().cast::<c_void>();
     // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
     // references to the context.
@@ -142,17 +145,17 @@ unsafe extern "C" fn on_preupdate(
     // and both names are NUL-terminated.
     unsafe {
         let context = &*data.cast::<WriterContext>();
-            // Two kinds of row change are not captured. With foreign keys enabled, DROP TABLE first deletes the table's
-            // rows, but the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec
-            // uses in its shadow tables, are skipped because SQLite reports them as a DELETE.
-            let is_captured = context.row_changes.is_enabled()
-                && !context.dropped_table.is_counting()
-                && CStr::from_ptr(database) == c"main"
-                && ffi::sqlite3_preupdate_blobwrite(db) < 0;
-            let table = CStr::from_ptr(table).to_bytes();
-            if is_captured && changes::is_captured_table(table) {
-                capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
-            }
+        // Two kinds of row change are not captured. With foreign keys enabled, DROP TABLE first deletes the table's
+        // rows, but the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec
+        // uses in its shadow tables, are skipped because SQLite reports them as a DELETE.
+        let is_captured = context.row_changes.is_enabled()
+            && !context.dropped_table.is_counting()
+            && CStr::from_ptr(database) == c"main"
+            && ffi::sqlite3_preupdate_blobwrite(db) < 0;
+        let table = CStr::from_ptr(table).to_bytes();
+        if is_captured && changes::is_captured_table(table) {
+            capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
+        }
     }
 }
 

@@ -169,10 +169,7 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
 /// Makes `snapshot` the database file of the fork `connection` and clears the fork's WAL.
 /// If `snapshot` is `None`, the fork releases its current snapshot. The connection must not be
 /// in a transaction. Returns false if the connection is not a fork.
-pub(crate) fn attach_snapshot(
-    connection: &Connection,
-    snapshot: Option<Arc<ForkSnapshot>>,
-) -> bool {
+pub(crate) fn attach_snapshot(connection: &Connection, snapshot: Option<Arc<ForkSnapshot>>) -> bool {
     with_state(connection, |state| {
         // Invalidating the index header makes SQLite reread the WAL and the database.
         if let Some(region) = state.index.borrow_mut().first_mut() {

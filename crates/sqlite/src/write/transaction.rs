@@ -163,14 +163,14 @@ impl TransactionRun {
         let digest = result_digest(&result, &self.state, is_node_local);
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
-                result,
-                digest,
-                can_skip: !summary.must_replay && !is_prepare_error,
-                requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
-                has_written: summary.has_written,
-                ended_transaction: engine.is_rolled_back(),
-                steps: summary.steps,
-            })
+            result,
+            digest,
+            can_skip: !summary.must_replay && !is_prepare_error,
+            requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
+            has_written: summary.has_written,
+            ended_transaction: engine.is_rolled_back(),
+            steps: summary.steps,
+        })
     }
 }
 
@@ -301,7 +301,6 @@ impl ExecutionSummary {
         self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
         self.requires_unchanged |= self.is_node_local;
     }
-
 }
 
 /// The outcome of replaying an interactive transaction.

@@ -31,6 +31,7 @@ use rusqlite::Connection;
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
+use crate::ffi::statement::to_sql_error;
 use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::ffi::{functions, savepoints, vfs};
@@ -218,9 +219,9 @@ impl DatabaseWriter {
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
-connection::reset_spill_count(self.cached_connection.connection());
-let engine = self.engine();
-engine.close_temp_database()?;
+        connection::reset_spill_count(self.cached_connection.connection());
+        let engine = self.engine();
+        engine.close_temp_database()?;
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         // Restoring the settings after the previous entry may have failed because the disk was full.
@@ -249,7 +250,7 @@ engine.close_temp_database()?;
             return Ok(());
         }
         self.engine().with_internal("write to the WAL", |cached_connection| {
-            Ok(cached_connection.connection().cache_flush()?)
+            cached_connection.connection().cache_flush().map_err(to_sql_error)
         })
     }
 
@@ -262,11 +263,13 @@ engine.close_temp_database()?;
     /// Returns the size of the database without its free pages, in bytes.
     pub fn used_bytes(&self) -> Result<u64, Error> {
         disk::clear_failure();
-        let pages = self.engine().with_internal("measure the database", |cached_connection| {
-            let connection = cached_connection.connection();
-            let count = |name| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
-            Ok(count("page_count")? - count("freelist_count")?)
-        })?;
+        let pages = self
+            .engine()
+            .with_internal("measure the database", |cached_connection| {
+                let connection = cached_connection.connection();
+                let count = |name| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0)).map_err(to_sql_error);
+                Ok(count("page_count")? - count("freelist_count")?)
+            })?;
         Ok(pages.unsigned_abs() * self.page_bytes)
     }
 

@@ -321,7 +321,10 @@ impl Applier {
                 Err(Error::InvalidDatabase(reason)) => {
                     self.begin_transaction()?;
                     let message = Error::InvalidDatabase(reason).to_string();
-                    return Ok(LoadOutcome::InTransaction(WriteReply::failed(message, LOAD_REJECTED_CODE)));
+                    return Ok(LoadOutcome::InTransaction(WriteReply::failed(
+                        message,
+                        LOAD_REJECTED_CODE,
+                    )));
                 }
                 Err(error) => return Err(error),
             }

@@ -797,7 +797,8 @@ impl Applier {
         self.pending_hashes.clear();
         self.rollback_changes();
         let open = self.database_mut();
-        open.keys.on_rollback(open.writer.committed().applied.map_or(0, |at| at.index));
+        open.keys
+            .on_rollback(open.writer.committed().applied.map_or(0, |at| at.index));
         open.writer.rollback()
     }
 

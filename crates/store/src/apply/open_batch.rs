@@ -183,7 +183,11 @@ impl Applier {
 
     /// Commits the open batch if the entries in `committed` begin with its entries, and appends their replies to
     /// `replies`. Otherwise rolls the batch back.
-    pub(super) fn settle_open_batch(&mut self, committed: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    pub(super) fn settle_open_batch(
+        &mut self,
+        committed: &[Entry],
+        replies: &mut Vec<WriteReply>,
+    ) -> Result<(), Error> {
         let Some(batch) = &self.open_batch else {
             return Ok(());
         };

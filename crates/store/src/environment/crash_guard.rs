@@ -195,7 +195,9 @@ impl CrashGuard {
     ///
     /// If the `applying` file cannot be opened or a signal handler cannot be installed.
     pub fn record_fatal_signals(dir: &Path) -> io::Result<()> {
-        let file = File::options().write(true).open(dir.join(LOG_DIR).join(APPLYING_FILE))?;
+        let file = File::options()
+            .write(true)
+            .open(dir.join(LOG_DIR).join(APPLYING_FILE))?;
         sqlite::mark_file_on_fatal_signal(file, CRASH_SIGN_OFFSET)
     }
 
@@ -235,7 +237,8 @@ impl CrashGuard {
             warn!(%error, "could not record crash; it will not be counted after the next restart");
         }
         let header = encode_fields([MAGIC, environment.random.next(), boot_id_hash, 0]);
-        file.write_at(&[header, [0; 32]].concat(), 0).map_err(io_error("write"))?;
+        file.write_at(&[header, [0; 32]].concat(), 0)
+            .map_err(io_error("write"))?;
         state.file = Some(file);
         state.isolate_through = state.isolate_through.max(history.index);
         state.request_crashes = history.requests;
@@ -360,7 +363,10 @@ impl CrashHistory {
             detected_us: now_us,
         };
         if crash.hash != 0 {
-            warn!(request = format!("{content:016x}"), "previous process ended while executing a write");
+            warn!(
+                request = format!("{content:016x}"),
+                "previous process ended while executing a write"
+            );
             merge_crashes(&mut self.requests, [&crash].into_iter(), now_us);
         }
     }

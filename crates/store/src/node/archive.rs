@@ -55,7 +55,10 @@ impl Node {
     pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         Box::pin(async move {
             let generation = self.inner.databases.current().number();
-            let known = self.inner.executor.run(move |applier| Revision::from_applied(&applier.applied(), generation));
+            let known = self
+                .inner
+                .executor
+                .run(move |applier| Revision::from_applied(&applier.applied(), generation));
             let revision = known.await.map_err(|error| Error::Stopped(error.to_string()))?;
             if revision.index <= index {
                 return Ok(NextSegment::UpToDate);

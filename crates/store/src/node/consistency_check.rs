@@ -296,11 +296,19 @@ impl HealthMonitor {
 fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
     let voters = members.iter().filter(|member| member.voter && !member.catching_up);
     let own_limit = inner.config.limits.entry_memory_max;
-    let memory_limit = |member: &ClusterMember| reports.get(&member.peer.id).map_or(own_limit, |report| report.entry_memory_max);
-    inner.write_queue.set_voter_memory_limits(voters.map(memory_limit).collect());
+    let memory_limit = |member: &ClusterMember| {
+        reports
+            .get(&member.peer.id)
+            .map_or(own_limit, |report| report.entry_memory_max)
+    };
+    inner
+        .write_queue
+        .set_voter_memory_limits(voters.map(memory_limit).collect());
     let crashes = reports.values().flat_map(|report| &report.request_crashes);
     let environment = &inner.environment;
-    environment.crash_guard.merge_request_crashes(crashes, environment.clock.now_us());
+    environment
+        .crash_guard
+        .merge_request_crashes(crashes, environment.clock.now_us());
 }
 
 /// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry

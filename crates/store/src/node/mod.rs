@@ -30,9 +30,7 @@ use std::time::Duration;
 
 use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
 use command::fault;
-use command::request::{
-    IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest,
-};
+use command::request::{IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest};
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
 use sqlite::ReaderPool;
@@ -315,7 +313,7 @@ impl Node {
                     read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
                 raft_node.wait_applied(at, read.timeout).await?;
             }
-ReadLevel::Strong => index = self.propose(Command::new(None), read.timeout).await?.index,
+            ReadLevel::Strong => index = self.propose(Command::new(None), read.timeout).await?.index,
         }
         if read.min_index > 0 {
             raft_node.wait_applied(read.min_index, read.timeout).await?;
@@ -649,8 +647,11 @@ impl Node {
             database: inner.databases.path(),
             log_bytes: log.disk_bytes,
             log_flushes: log.flushes,
-            applying: applied_state.applying.lock().map(|(index, since)| (index, since.elapsed())),
-mispredicted_batches: applied_state.mispredicted_batches.load(Ordering::Relaxed),
+            applying: applied_state
+                .applying
+                .lock()
+                .map(|(index, since)| (index, since.elapsed())),
+            mispredicted_batches: applied_state.mispredicted_batches.load(Ordering::Relaxed),
             apply_wait_reason: inner.raft_node.progress.apply_wait.reason(),
             blocked_entry: inner.raft_node.progress.apply_wait.blocked_index(),
             matched: membership::follower_match_indexes(&metrics, inner.peer.id),
@@ -661,8 +662,7 @@ mispredicted_batches: applied_state.mispredicted_batches.load(Ordering::Relaxed)
             known_keys: *applied_state.known_keys.lock(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
-            enforces_foreign_keys: applied_state.enforces_foreign_keys
-                .load(Ordering::Relaxed),
+            enforces_foreign_keys: applied_state.enforces_foreign_keys.load(Ordering::Relaxed),
         }
     }
 }

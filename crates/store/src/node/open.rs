@@ -67,7 +67,11 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = ReplicaHealth::open(&config.dir, &databases.current())?;
-        let progress = Arc::new(NodeProgress::new(health, environment.clock.clone(), environment.crash_guard.clone()));
+        let progress = Arc::new(NodeProgress::new(
+            health,
+            environment.clock.clone(),
+            environment.crash_guard.clone(),
+        ));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
@@ -399,11 +403,7 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         progress: progress.clone(),
     };
     let log_check = LogConsistencyCheck::new(log.clone()).map_err(vote_read_error)?;
-    let storage = LogStorage::new(
-        log.clone(),
-        Arc::new(executor.clone()),
-        progress.metrics.clone(),
-    );
+    let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), progress.metrics.clone());
     let mut state_machine = build_state_machine(&parts, storage.clone());
     state_machine.replay_committed().await.map_err(|source| Error::Io {
         what: "could not apply the committed entries".to_owned(),

@@ -148,7 +148,7 @@ impl Node {
                 mode,
                 counters,
                 foreign_keys: None,
-execution_timeout: None,
+                execution_timeout: None,
                 lock_guard: None,
                 phase: Phase::NotStarted,
             };
@@ -308,7 +308,8 @@ impl InteractiveTransaction {
         let time_max = self.node.execution_time_max(&statements, self.execution_timeout);
         let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
         state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
-        let (fork, environment, started_at) = (state.fork.handle(), self.node.inner.environment.clone(), Instant::now());
+        let (fork, environment, started_at) =
+            (state.fork.handle(), self.node.inner.environment.clone(), Instant::now());
         let executed = self.run_in_fork(fork, time_max, move || {
             let results = state.run_all(statements, kind, &environment)?;
             Ok((state, results))
@@ -577,10 +578,7 @@ impl TransactionState {
         Ok(Some(results))
     }
 
-    fn run_statement(
-        &mut self,
-        mut statement: TransactionStatement,
-    ) -> Result<StatementResult, String> {
+    fn run_statement(&mut self, mut statement: TransactionStatement) -> Result<StatementResult, String> {
         if self.has_rolled_back {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
             return Ok(StatementResult::new(OutcomeKind::Error(SqlError::new(message))));

@@ -292,8 +292,8 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
                 blocked_index: progress.apply_wait.blocked_index(),
                 delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
                 wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
-entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
-request_crashes: progress.crash_guard.request_crashes(),
+                entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
+                request_crashes: progress.crash_guard.request_crashes(),
                 ..progress.health.report()
             };
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
@@ -459,7 +459,7 @@ impl From<StateHashesResponse> for HealthReport {
             delivered: response.delivered,
             wants_changes: response.wants_changes,
             entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
-request_crashes: response.request_crashes,
+            request_crashes: response.request_crashes,
         }
     }
 }
@@ -493,6 +493,6 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         delivered: report.delivered,
         wants_changes: report.wants_changes,
         entry_memory_max: Some(report.entry_memory_max),
-request_crashes: report.request_crashes,
+        request_crashes: report.request_crashes,
     }
 }

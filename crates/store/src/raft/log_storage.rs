@@ -62,11 +62,7 @@ pub(crate) struct LogStorage {
 }
 
 impl LogStorage {
-    pub(crate) fn new(
-        log: Log,
-        database: Arc<dyn DatabaseSync>,
-        metrics: Arc<StoreMetrics>,
-    ) -> Self {
+    pub(crate) fn new(log: Log, database: Arc<dyn DatabaseSync>, metrics: Arc<StoreMetrics>) -> Self {
         Self {
             is_commit_withheld: Arc::default(),
             log,
@@ -491,7 +487,6 @@ impl EntryCache {
         }
         Some(entries)
     }
-
 }
 
 /// Estimates an entry's memory use as twice its size, to cover both the encoded and the decoded form.

@@ -14,8 +14,8 @@ use openraft::raft::{
 };
 use prost::Message;
 
-use crate::environment::crash_guard::RequestCrash;
 use crate::apply::changes::transfer::ChangesChunk;
+use crate::environment::crash_guard::RequestCrash;
 use crate::health::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::control;

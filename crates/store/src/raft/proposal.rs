@@ -92,7 +92,6 @@ impl Proposal {
     pub(crate) fn command(&self) -> &Arc<Command> {
         &self.command
     }
-
 }
 
 /// Returns [`Proposal::size`] for a command that is not encoded yet, to within a few bytes.

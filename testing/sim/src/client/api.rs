@@ -28,7 +28,7 @@ use crate::world::World;
 const TIMEOUT_PARAMETER: &str = "timeout=3s";
 
 /// The outcome of an HTTP request.
-pub(super) enum HttpOutcome {
+pub enum HttpOutcome {
     /// A complete response arrived.
     Response(HttpResponse),
     /// No process was running, so the request was definitely not received.
@@ -86,7 +86,7 @@ impl SimClient {
             return AttemptResult::Done(reply);
         };
         match envelope.code.as_deref() {
-            Some("not_appended") => AttemptResult::Rejected,
+            Some("not_appended" | "write_discarded") => AttemptResult::Rejected,
             Some("outcome_unknown" | "unknown") => AttemptResult::Unknown,
             // The write was applied, but its reply was not stored with the idempotency key, so its results are unknown.
             Some("reply_not_kept") => {
@@ -199,7 +199,7 @@ impl SimClient {
 }
 
 /// Posts statements to the node on `machine`, with an optional idempotency key.
-pub(super) async fn post_statements(
+pub async fn post_statements(
     world: &World,
     machine: MachineId,
     (path, statements, key): (&str, &[Statement], Option<&str>),

@@ -81,6 +81,15 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
         }
         // The server could not determine the outcome, because it is shutting down or had no leader for a long time.
         (200, Some(envelope)) if envelope.code.as_deref() == Some("outcome_unknown") => Outcome::Unknown,
+        // By coincidence, two processes were killed while they were executing this write.
+        (200, Some(envelope))
+            if envelope
+                .error
+                .as_ref()
+                .is_some_and(|error| error.contains("crashed the server twice")) =>
+        {
+            Outcome::Rejected
+        }
         (408, _) => Outcome::Unknown,
         _ if is_untrusted => Outcome::Unknown,
         (status, _) => {

@@ -48,6 +48,7 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         applying: None,
         apply_wait_reason: None,
         blocked_entry: None,
+        mispredicted_batches: 0,
         matched: Vec::new(),
         cluster_id: 1,
         snapshots: 0,

@@ -240,7 +240,7 @@ impl Grammar {
     ///
     /// The PRAGMA never allows orphaned rows, i.e. rows that violate a foreign key, because SQLite's later handling of
     /// such rows depends on what else is in the transaction. It also never enables recursive triggers, because plain
-    /// SQLite has no step budget to stop infinite recursion.
+    /// SQLite has no timeout to stop infinite recursion.
     fn generate_setting_pragma(&mut self) -> String {
         self.record_kind("setting");
         let on = *self.rng.pick(&["ON", "OFF"]);

@@ -135,8 +135,7 @@ fn write_request_of(body: &EntryBody) -> Option<WriteRequest> {
         EntryBody::Command(command) => match &command.action {
             Some(CommandAction::Write(write)) => Some(write.clone()),
             Some(
-                CommandAction::Skip(_)
-                | CommandAction::Settings(_)
+                CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
                 | CommandAction::Load(_)
                 | CommandAction::Verify(_)

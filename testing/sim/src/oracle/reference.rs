@@ -1,6 +1,6 @@
 //! The reference implementation: runs log entries on a single plain SQLite connection.
 //!
-//! Unlike Quorlite, the reference has no batches, restarts or step budgets. An atomic request runs between BEGIN and
+//! Unlike Quorlite, the reference has no batches, restarts or timeouts. An atomic request runs between BEGIN and
 //! COMMIT. In a non-atomic request, each SQL string commits on its own, and any BEGIN or COMMIT in the string goes
 //! straight to SQLite. Settings are reset after each request, and counters such as `last_insert_rowid()` come from the
 //! connection. Statements that Quorlite forbids in a write never reach SQLite, and fail with [`REJECTED_PLACEHOLDER`].

@@ -18,9 +18,9 @@ mod entries;
 mod extensions;
 mod failures;
 mod history;
-mod inline;
 mod keys;
 mod loads;
+mod open_batch;
 mod transactions;
 
 /// An applier with its own data directory.

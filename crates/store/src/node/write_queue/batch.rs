@@ -148,7 +148,11 @@ impl BatchBuilder {
             ticket,
             interrupt: interrupt.clone(),
             started_at: Instant::now(),
-            time_max: if is_first { time_max } else { time_max.min(SHARED_REQUEST_TIME_MAX) },
+            time_max: if is_first {
+                time_max
+            } else {
+                time_max.min(SHARED_REQUEST_TIME_MAX)
+            },
             is_preemptible: !is_first,
         };
         if self.environment.runner == Runner::Inline {

@@ -131,7 +131,10 @@ enum Phase {
     Waiting,
     Running,
     /// The request is in a batch for log index `index`, and can no longer be canceled.
-    Executed { index: u64, duration: Duration },
+    Executed {
+        index: u64,
+        duration: Duration,
+    },
 }
 
 /// The request that the apply thread is executing.

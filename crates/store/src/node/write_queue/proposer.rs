@@ -78,7 +78,9 @@ async fn run_batch(inner: &Arc<Inner>) {
         let results = inner.raft_node.propose_batch(proposals.clone());
         let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
             let mut state = inner.write_queue.state.lock();
-            items.iter().for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
+            items
+                .iter()
+                .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
             break;
         };
         match await_results(inner, &items, results, end.term).await {
@@ -87,7 +89,11 @@ async fn run_batch(inner: &Arc<Inner>) {
             ProposalOutcome::Rejected => break,
         }
     }
-    inner.write_queue.state.lock().requeue(items.iter().map(|item| item.ticket));
+    inner
+        .write_queue
+        .state
+        .lock()
+        .requeue(items.iter().map(|item| item.ticket));
     match inner.executor.run(Applier::discard_open_batch).await {
         Ok(Err(error)) if !error.is_retryable() => handle_node_failure(inner, &error).await,
         // A rollback that lacks resources is retried before the next batch.
