@@ -56,8 +56,6 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
     let path = dir.path().join("db.sqlite");
     let options = DatabaseOptions {
         limits: SqlLimits {
-            // Disable the large-value limit, so that only measured memory counts.
-            large_value_bytes_max: u64::MAX,
             entry_memory_max,
             ..SqlLimits::default()
         },
@@ -105,69 +103,5 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
         assert!(error.is_retryable(), "{error}");
         assert!(error.to_string().contains("memory"), "{error}");
         assert!(run(&small_write).unwrap());
-    }
-}
-
-#[test]
-fn large_value_memory_limit_is_enforced() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = DatabaseOptions {
-        limits: SqlLimits {
-            large_value_bytes_max: 20_000_000,
-            ..SqlLimits::default()
-        },
-        ..DatabaseOptions::default()
-    };
-    let mut writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
-    let mut execute = |sql: &str, policy| {
-        writer.begin().unwrap();
-        let outcome = writer
-            .run(&make_write_request(sql), policy, RetryState::default())
-            .unwrap();
-        let reply = match outcome {
-            AttemptOutcome::Done(result) => result.reply,
-            // SQLite rolled back the transaction. The retry state already contains the entry's reply.
-            AttemptOutcome::RolledBack(retry_state) => {
-                writer.rollback().unwrap();
-                writer.begin().unwrap();
-                match writer
-                    .run(&make_write_request(sql), SavepointPolicy::Always, retry_state)
-                    .unwrap()
-                {
-                    AttemptOutcome::Done(result) => result.reply,
-                    _ => panic!("the retry did not finish"),
-                }
-            }
-            AttemptOutcome::NeedsSavepoints => panic!("{sql} unexpectedly needs savepoints"),
-        };
-        writer.commit().unwrap().unwrap();
-        match reply.outcomes[0].kind.clone().unwrap() {
-            OutcomeKind::Changes(changes) => Ok(changes.rows_affected),
-            OutcomeKind::Rows(_) => Ok(0),
-            OutcomeKind::Error(error) => Err(error.message),
-        }
-    };
-    let sum_of_large_values_sql = |count: usize| {
-        let lengths: Vec<String> = (0..count)
-            .map(|number| format!("length(group_concat(x,'{number}'))"))
-            .collect();
-        format!("INSERT INTO t SELECT {} FROM long", lengths.join("+"))
-    };
-    for sql in ["CREATE TABLE t(a)", "CREATE TABLE long(x)"] {
-        execute(sql, SavepointPolicy::AsNeeded).unwrap();
-    }
-    execute(
-        "INSERT INTO long VALUES(hex(zeroblob(1000000)))",
-        SavepointPolicy::AsNeeded,
-    )
-    .unwrap();
-    for policy in [
-        SavepointPolicy::AsNeeded,
-        SavepointPolicy::Always,
-        SavepointPolicy::AsNeeded,
-    ] {
-        let error = execute(&sum_of_large_values_sql(40), policy).unwrap_err();
-        assert!(error.contains("long values"), "{error}");
-        assert_eq!(execute(&sum_of_large_values_sql(2), policy), Ok(1));
     }
 }

@@ -108,7 +108,6 @@ struct FileState {
     /// Bytes that can still be written to a temporary file before the next fsync.
     bytes_until_sync: Cell<u64>,
     maintains_floor: bool,
-    is_wal: bool,
     /// Whether writes are blocked because the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
@@ -163,12 +162,8 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         maintains_floor,
         injector,
     } = opened;
-    let is_wal = path
-        .as_ref()
-        .is_some_and(|path| path.as_os_str().as_encoded_bytes().ends_with(b"-wal"));
     let state = Box::into_raw(Box::new(FileState {
         path,
-        is_wal,
         _temporary: temporary,
         dir,
         size: Cell::new(0),

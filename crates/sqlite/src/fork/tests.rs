@@ -8,7 +8,7 @@ use command::entry::{TransactionCommit, TransactionStatement};
 use command::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
-use super::{Fork, ForkError, ForkLimits, ForkOptions, ForkPool, ForkStatementLimits, ForkStatementResult};
+use super::{Fork, ForkError, ForkOptions, ForkPool, ForkStatementResult};
 use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
@@ -39,10 +39,10 @@ struct TestClient {
 
 impl TestDatabase {
     fn new() -> Self {
-        Self::with_limits(ForkLimits::default())
+        Self::with_open_max(64)
     }
 
-    fn with_limits(limits: ForkLimits) -> Self {
+    fn with_open_max(open_max: usize) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
         let options = DatabaseOptions::default();
@@ -52,7 +52,7 @@ impl TestDatabase {
         let readers = ReaderPool::new(generation, options.clone(), ReaderPoolOptions::default(), clock);
         Self {
             writer,
-            pool: ForkPool::new(Arc::new(readers), options, limits),
+            pool: ForkPool::new(Arc::new(readers), options, open_max),
             index: 0,
             _generations: generations,
             _dir: dir,
@@ -153,7 +153,6 @@ impl TestClient {
             RequestKind::Request,
             clock_us,
             seed,
-            ForkStatementLimits::default(),
         )?;
         self.entry.clock_us = clock_us;
         self.entry.requires_unchanged_base |= result.requires_unchanged;
@@ -418,13 +417,10 @@ fn pool_closes_unused_connections_but_keeps_a_spare() {
 }
 
 #[test]
-fn exceeding_a_limit_ends_the_transaction() {
-    let mut database = TestDatabase::with_limits(ForkLimits {
-        open_max: 2,
-        wal_bytes_max: 20 << 20,
-    });
+fn transaction_spills_to_disk_and_open_forks_are_limited() {
+    let mut database = TestDatabase::with_open_max(2);
     database.apply_write("CREATE TABLE t(a)");
-    let (mut client, mut large) = (database.begin_transaction(), database.begin_transaction());
+    let (mut client, other) = (database.begin_transaction(), database.begin_transaction());
     assert!(
         database.pool.open(&ForkOptions::default()).is_err(),
         "two forks are already open"
@@ -436,36 +432,13 @@ fn exceeding_a_limit_ends_the_transaction() {
     let hash = "SELECT count(*), sum(length(a)), hex(substr(a, 4000000, 8)) FROM t";
     let result = client.run(hash);
     assert!(result.starts_with("[3,15000000,"), "{result}");
-    let outcome = (0..6).map(|_| large.try_run("INSERT INTO t SELECT zeroblob(5000000)"));
-    let outcome = outcome.filter_map(Result::err).next().unwrap();
-    assert!(outcome.to_string().contains("smaller steps"), "{outcome}");
-    assert!(matches!(
-        large.try_run("INSERT INTO t VALUES(1)"),
-        Err(ForkError::Ended)
-    ));
     assert!(database.apply_commit(&client.entry, true));
-    drop((client, large));
+    drop((client, other));
     assert_eq!(
         database
             .begin_transaction()
             .run("SELECT count(*), sum(length(a)) FROM t"),
         "[3,15000000]"
-    );
-    let mut short = database.begin_transaction();
-    let (statement, steps_max) = (
-        Statement::new("SELECT count(*) FROM t, t, t, t, t, t, t, t, t, t"),
-        10_000,
-    );
-    let outcome = short.fork.run(
-        &statement,
-        RequestKind::Request,
-        CLOCK_US,
-        1,
-        ForkStatementLimits { steps_max },
-    );
-    assert!(
-        matches!(&outcome, Err(ForkError::LimitExceeded(reason)) if reason == "execute timeout"),
-        "{outcome:?}"
     );
 }
 

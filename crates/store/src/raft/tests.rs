@@ -8,3 +8,7 @@ mod pipeline;
 mod settings;
 mod snapshot;
 mod suite;
+
+fn make_proposal(command: Command) -> Proposal {
+    Proposal::new(Arc::new(command), Instant::now())
+}

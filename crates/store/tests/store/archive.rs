@@ -7,13 +7,11 @@ use command::entry::LoadFormat;
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
-use store::member::SkipCheck;
 use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayStop};
 use store::node::backup;
 use store::{Error, Node};
 
 use crate::load::{append_chunks, load_bytes, make_database_file, split_into_chunks};
-use crate::skip::{ENDLESS_INSERT, start_endless_write};
 use crate::support::{Cluster, TIMEOUT, execute_ok, wait_for};
 
 /// The size limit of an archive segment. It is small enough that the tests produce several segments.
@@ -73,7 +71,6 @@ async fn write_with_idempotency_key(node: &Node, key: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_of_base_backup_and_segments_matches_cluster() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
-        config.limits.steps_max = u64::MAX;
         config.foreign_keys = true;
     })
     .await;
@@ -96,12 +93,6 @@ async fn replay_of_base_backup_and_segments_matches_cluster() {
     let loaded = load_bytes(&leader, &make_database_file(1).await, LoadFormat::File).await;
     assert_eq!(loaded.error, None);
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
-    let (waiting, skipped) = start_endless_write(&leader, loaded.index).await;
-    leader
-        .skip_entry(skipped, SkipCheck::CheckVoters, TIMEOUT)
-        .await
-        .expect("skipped");
-    waiting.await.expect("no panic").expect("a reply");
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(random())"]).await.index;
     cluster.assert_converged(last).await;
 
@@ -125,7 +116,7 @@ async fn replay_of_base_backup_and_segments_matches_cluster() {
         .map(|entry| entry.describe().expect("readable").text)
         .collect();
     assert!(
-        descriptions.iter().any(|text| text == ENDLESS_INSERT)
+        descriptions.iter().any(|text| text == "INSERT INTO t VALUES(random())")
             && descriptions.contains(&"(a SQLite file replaced the database)".to_owned())
     );
 

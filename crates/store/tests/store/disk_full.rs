@@ -1,4 +1,4 @@
-//! Tests that a node pauses applying entries and reports the reason when its disk is full.
+//! Tests that a full disk fails the write on a leader, and pauses apply on a follower.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use command::request::ReadLevel;
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::config::Config;
-use store::member::SkipCheck;
 use store::{Error, Node};
 
-use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, query, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, reopen, wait_for};
 
 /// A simulated disk that is full once the WAL exceeds 2 MB, until `has_free_space` is set.
 #[derive(Default)]
@@ -28,9 +27,14 @@ impl FileFaults for SmallDisk {
     }
 }
 
-async fn form_cluster_on_small_disks(names: &[&str]) -> (Cluster, Arc<SmallDisk>) {
+/// Forms a cluster in which the node `small` has a small disk.
+async fn form_cluster_with_small_disk(names: &[&str], small: &str) -> (Cluster, Arc<SmallDisk>) {
     let disk = Arc::<SmallDisk>::default();
-    let install = |config: &mut Config| disk::install_faults(&config.dir, Arc::clone(&disk) as Arc<dyn FileFaults>);
+    let install = |config: &mut Config| {
+        if config.name == small {
+            disk::install_faults(&config.dir, Arc::clone(&disk) as Arc<dyn FileFaults>);
+        }
+    };
     (Cluster::form_with(names, install).await, disk)
 }
 
@@ -40,60 +44,46 @@ const LARGE_INSERT: &str = "INSERT INTO t VALUES(randomblob(5000000))";
 async fn wait_until_apply_pauses(node: &Node) -> u64 {
     wait_for("suspended apply", || {
         let status = node.status();
-        let (reason, (index, _)) = (status.apply_wait_reason?, status.applying?);
-        assert!(reason.contains(&format!("/quorlite/skip?index={index}")), "{reason}");
-        Some(index)
+        status.apply_wait_reason.and(status.applying).map(|(index, _)| index)
     })
     .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn node_waits_for_disk_space_across_restart() {
-    let (mut cluster, disk) = form_cluster_on_small_disks(&["a"]).await;
-    let node = cluster.nodes.remove(0);
-    execute_ok(&node, &["CREATE TABLE t(v)"]).await;
-    let writer = node.clone();
-    let written = tokio::spawn(async move { execute(&writer, &[LARGE_INSERT]).await });
-    let index = wait_until_apply_pauses(&node).await;
-    let rejected = execute(&node, &["INSERT INTO t VALUES(1)"]).await;
-    assert!(matches!(rejected, Err(Error::ApplyPaused(_))), "{rejected:?}");
-    let read = query(&node, "SELECT count(*) FROM t", ReadLevel::None)
-        .await
-        .expect("reads still work");
-    assert_eq!(read, ["0"]);
+async fn follower_waits_for_disk_space_across_restart() {
+    let (mut cluster, disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
+    let follower = cluster.nodes[2].clone();
+    while cluster.leader().await.peer().name == "c" {
+        follower.transfer_leadership(None, TIMEOUT).await.ok();
+    }
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
+    let index = execute_ok(&leader, &[LARGE_INSERT]).await.index;
+    assert_eq!(wait_until_apply_pauses(&follower).await, index);
+    let read = query(&follower, "SELECT count(*) FROM t", ReadLevel::None).await;
+    assert_eq!(read.expect("reads still work"), ["0"]);
+    let last = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
 
-    cluster.network.unregister(&node.peer().address);
-    node.shutdown().await;
-    let unknown = written.await.expect("no panic");
-    assert!(matches!(unknown, Err(Error::Stopped(_))), "{unknown:?}");
-    drop(node);
-    let node = reopen(config(cluster.dirs[0].path(), "a", true), &cluster.network).await;
-    assert_eq!(wait_until_apply_pauses(&node).await, index);
-    assert!(!node.is_ready());
+    let config = cluster.stop(&follower).await;
+    drop(follower);
+    let follower = reopen(config, &cluster.network).await;
+    cluster.nodes.push(follower.clone());
+    assert_eq!(wait_until_apply_pauses(&follower).await, index);
+    assert!(!follower.is_ready());
 
     disk.has_free_space.store(true, Ordering::Relaxed);
-    node.wait_ready(TIMEOUT).await.expect("disk space is available");
-    assert_eq!(node.status().apply_wait_reason, None);
-    execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
-    let read = query(&node, "SELECT sum(length(v)) FROM t", ReadLevel::Strong).await;
-    assert_eq!(read.expect("allowed"), ["5000001"]);
+    cluster.assert_converged(last).await;
+    assert_eq!(follower.status().apply_wait_reason, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn entry_too_large_for_every_disk_can_be_skipped() {
-    let (cluster, _disk) = form_cluster_on_small_disks(&["a", "b", "c"]).await;
+async fn write_too_large_for_the_leader_disk_is_discarded() {
+    let (cluster, disk) = form_cluster_with_small_disk(&["a"], "a").await;
     let leader = cluster.leader().await;
-    execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
-    let writer = leader.clone();
-    let written = tokio::spawn(async move { execute(&writer, &[LARGE_INSERT]).await });
-    let index = wait_until_apply_pauses(&leader).await;
-    leader
-        .skip_entry(index, SkipCheck::CheckVoters, TIMEOUT)
-        .await
-        .expect("skipped");
-    let reply = written.await.expect("no panic").expect("a reply");
-    assert_eq!(reply.error.map(|error| error.code), Some("skipped".to_owned()));
-    let last = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
-    cluster.assert_converged(last).await;
-    assert!(cluster.nodes.iter().all(|node| node.status().health.quarantines == 0));
+    let before = execute_ok(&leader, &["CREATE TABLE t(v)"]).await.index;
+    let rejected = execute(&leader, &[LARGE_INSERT]).await;
+    assert!(matches!(rejected, Err(Error::WriteTooExpensive(_))), "{rejected:?}");
+    assert_eq!(execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index, before + 1);
+    disk.has_free_space.store(true, Ordering::Relaxed);
+    execute_ok(&leader, &[LARGE_INSERT]).await;
 }

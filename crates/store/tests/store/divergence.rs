@@ -13,17 +13,18 @@ use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, make_read_request, query, reopen, wait_for,
 };
 
-/// A write that exceeds node c's limit on SQLite VM steps. It fails on node c and succeeds on the other nodes.
+/// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
 const EXPENSIVE_INSERT: &str =
-    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) SELECT x FROM c";
+    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
+     SELECT x FROM c WHERE x > 100000 OR length(hex(zeroblob(x))) > 0";
 
-/// Lowers node c's limit on SQLite VM steps, so that node c diverges on expensive writes. In production, all nodes have
+/// Lowers node c's limit on the size of a value, so that node c diverges on expensive writes. In production, all nodes have
 /// the same limits.
 fn configure_divergence(config: &mut Config) {
     config.effect_hash_entries = 4;
     config.compare_interval = Duration::from_millis(50);
     if config.name == "c" {
-        config.limits.steps_max = 10_000;
+        config.limits.length_max = 100_000;
     }
 }
 

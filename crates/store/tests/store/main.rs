@@ -20,6 +20,6 @@ mod plain_sqlite;
 mod recovery;
 mod restarts;
 mod single_node;
-mod skip;
 mod support;
 mod transactions;
+mod write_queue;

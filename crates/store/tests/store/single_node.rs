@@ -180,15 +180,3 @@ async fn rqlite_data_directory_is_rejected() {
     std::fs::write(dir.path().join("notes.txt"), b"mine").expect("writable");
     assert!(open(config(dir.path(), "a", true), &network).await.is_ok());
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn step_budget_is_capped_by_node_config() {
-    let shorten = |config: &mut store::config::Config| config.write_timeout_max = Duration::from_millis(1);
-    let cluster = Cluster::form_with(&["a"], shorten).await;
-    let node = cluster.leader().await;
-    let endless = "CREATE TABLE t AS WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT x FROM c";
-    let mut write = node.stamp(vec![Statement::new(endless)], RequestKind::Execute, true);
-    write.steps_max = u64::MAX;
-    let reply = node.write(write, TIMEOUT).await.expect("a reply");
-    assert!(format!("{reply:?}").contains("execute timeout"), "{reply:?}");
-}

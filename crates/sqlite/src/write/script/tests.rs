@@ -359,14 +359,8 @@ fn node_local_statements_in_a_dump_are_ignored() {
 }
 
 #[test]
-fn each_statement_has_its_own_budget_and_random_seed() {
-    let mut db = Fixture::with_options(DatabaseOptions {
-        limits: SqlLimits {
-            steps_max: 100_000,
-            ..SqlLimits::default()
-        },
-        ..DatabaseOptions::default()
-    });
+fn each_statement_has_its_own_random_seed() {
+    let mut db = Fixture::new();
     let mut text = "CREATE TABLE t(a);".to_owned();
     for _ in 0..20 {
         text.push_str(
@@ -375,9 +369,6 @@ fn each_statement_has_its_own_budget_and_random_seed() {
     }
     assert_eq!(db.load(&text), "40000/2000");
     assert_eq!(db.query("SELECT count(DISTINCT a) FROM t"), "40000");
-    let long =
-        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 1000000) INSERT INTO t SELECT i FROM n;";
-    assert!(db.load(long).starts_with("statement stopped"));
 }
 
 #[test]

@@ -180,42 +180,6 @@ fn unreadable_segment_is_kept_and_appears_as_a_gap() {
 }
 
 #[test]
-fn delete_near_step_budget_has_same_result_after_restarts() {
-    let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<20000) INSERT INTO t SELECT i FROM n";
-    let delete = |index| {
-        let mut write = make_execute_request(&["DELETE FROM t"]);
-        // This budget is enough for SQLite's truncate optimization, but not for deleting row by row, which change
-        // capture requires.
-        write.steps_max = 20_000;
-        make_write_entry(index, write)
-    };
-    let mut entries = vec![make_write_entry(1, make_execute_request(&["CREATE TABLE t(a)"]))];
-    for round in 0..4 {
-        let first = 2 + round * 3;
-        entries.push(command_entry(first, make_capture_setting_action(round % 2 == 0)));
-        entries.push(make_write_entry(first + 1, make_execute_request(&[rows])));
-        entries.push(delete(first + 2));
-    }
-    let failures = |fixture: &mut Fixture, batch: &[Entry]| {
-        let replies = fixture.applier().apply(batch).unwrap();
-        let errors = replies
-            .iter()
-            .map(|reply| super::first_statement_error(reply).map(str::to_owned));
-        errors.collect::<Vec<_>>()
-    };
-    let mut batched = Fixture::new();
-    let expected = failures(&mut batched, &entries);
-    let stopped = Some("execute timeout".to_owned());
-    assert_eq!((&expected[3], &expected[6]), (&stopped, &None));
-    let mut restarted = Fixture::new();
-    for (entry, expected) in entries.iter().zip(&expected) {
-        assert_eq!(&failures(&mut restarted, std::slice::from_ref(entry))[0], expected);
-        restarted.reopen();
-    }
-    assert_eq!(restarted.content_hash(), batched.content_hash());
-}
-
-#[test]
 fn replaying_the_changes_reproduces_the_database() {
     let mut fixture = CaptureFixture::new();
     let statements = [

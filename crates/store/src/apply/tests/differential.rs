@@ -69,10 +69,7 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "SELECT changes(), total_changes(), last_insert_rowid()",
     "SELECT group_concat(id) FROM r WHERE x1>?",
     "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?00) INSERT INTO a(v) SELECT x FROM s",
-    // The target table must have no triggers that write to a virtual table. Such a write has no step budget, so this
-    // endless statement would never finish.
-    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s) INSERT INTO log SELECT x, x, x FROM s",
-    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?0000) SELECT max(x) FROM s",
+    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?00) SELECT max(x) FROM s",
     "UPDATE a SET v=v+1 WHERE v BETWEEN ? AND ?0",
     "DELETE FROM a",
     "CREATE TABLE IF NOT EXISTS x?(a UNIQUE, b AS (a+1))",
@@ -198,10 +195,6 @@ fn generate_script(seed: u64) -> Vec<Entry> {
 fn options_for_seed(seed: u64) -> DatabaseOptions {
     DatabaseOptions {
         foreign_keys: seed.is_multiple_of(2),
-        limits: SqlLimits {
-            steps_max: 60_000,
-            ..SqlLimits::default()
-        },
         ..DatabaseOptions::default()
     }
 }
@@ -301,7 +294,6 @@ fn scripts_trigger_the_expected_errors() {
         "thirteen",
         "fourteen",
         "FOREIGN KEY",
-        "virtual machine steps",
         "UNIQUE",
         "no such table",
         "TEMP views",

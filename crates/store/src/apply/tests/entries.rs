@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange, SkipEntry};
-use sqlite::Interrupt;
+use command::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
 
 use super::{
     Entry, EntryBody, Fixture, Position, command_entry, first_statement_error, make_execute_request, make_write_entry,
 };
-use crate::apply::skip::Skips;
 
 fn settings_entry(index: u64, settings: ClusterSettings) -> Entry {
     entry_at(
@@ -145,67 +143,6 @@ fn foreign_key_enforcement_follows_cluster_settings_not_node_flag() {
     let replies = fixture.applier().apply(&[orphan(8)]).unwrap();
     assert!(first_statement_error(&replies[0]).is_some());
     assert!(fixture.applier().applied().settings.unwrap().foreign_keys);
-}
-
-#[test]
-fn skipped_entry_has_no_effect() {
-    let mut fixture = Fixture::new();
-    fixture.execute("CREATE TABLE t(a)");
-    fixture
-        .applier()
-        .apply(&[command_entry(2, CommandAction::Skip(SkipEntry { index: 4 }))])
-        .unwrap();
-    fixture.reopen();
-    fixture.applier().skips().announce(5);
-    let insert = |index| make_write_entry(index, make_execute_request(&["INSERT INTO t VALUES(1)"]));
-    let replies = fixture
-        .applier()
-        .apply(&[insert(3), insert(4), insert(5), insert(6)])
-        .unwrap();
-    let codes: Vec<_> = replies
-        .iter()
-        .map(|reply| reply.error.as_ref().map(|error| error.code.as_str()))
-        .collect();
-    assert_eq!(codes, [None, Some("skipped"), Some("skipped"), None]);
-    assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,1");
-}
-
-#[test]
-fn executed_entry_cannot_be_skipped() {
-    let mut fixture = Fixture::new();
-    fixture.execute("CREATE TABLE t(a)");
-    let insert = |index| make_write_entry(index, make_execute_request(&["INSERT INTO t VALUES(1)"]));
-    let skip = |index, target| command_entry(index, CommandAction::Skip(SkipEntry { index: target }));
-    fixture.applier().skips().announce(3);
-    fixture
-        .applier()
-        .apply(&[insert(2), insert(3), insert(4), skip(5, 3)])
-        .unwrap();
-    fixture.reopen();
-    fixture.applier().apply(&[skip(6, 3)]).unwrap();
-    assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,1");
-    assert!(
-        fixture.applier().skips().block(7).is_none(),
-        "entry 7 is already applied"
-    );
-    let error = fixture.applier().apply(&[skip(8, 4)]).unwrap_err();
-    assert!(error.to_string().contains("skip entry 4"), "{error}");
-}
-
-#[test]
-fn executed_entry_cannot_be_sealed_while_blocked_or_skipped() {
-    let skips = Skips::default();
-    skips.attach_database(7, Interrupt::default());
-    skips.announce(9);
-    assert!(skips.seal(8, |_| false));
-    assert!(!skips.seal(10, |_| false), "entry 9 was executed");
-    assert!(skips.seal(10, |index| index == 9), "entry 9 was skipped");
-    let skips = Arc::new(skips);
-    let block = skips.block(12);
-    assert!(skips.seal(11, |_| false));
-    assert!(!skips.seal(12, |_| false), "entry 12 is blocked");
-    drop(block);
-    assert!(skips.seal(12, |_| false), "entry 12 is unblocked");
 }
 
 #[test]

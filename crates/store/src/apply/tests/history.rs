@@ -34,32 +34,6 @@ fn assert_same_after_restart(options: &DatabaseOptions, before: &[WriteRequest],
     assert_eq!(uninterrupted, apply_and_summarize(options, before, after, true));
 }
 
-fn counting_query(limit: i64, steps_max: u64) -> WriteRequest {
-    let sql = "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?) SELECT max(x) FROM s";
-    let mut write = make_write_request(RequestKind::Request, &[sql]);
-    write.statements[0].parameters = vec![Parameter::positional(Value::Integer(limit))];
-    write.steps_max = steps_max;
-    write
-}
-
-#[test]
-fn step_budget_does_not_depend_on_earlier_executions() {
-    let options = DatabaseOptions::default();
-    let mut seen = [false, false];
-    for limit in (200..1600).step_by(100) {
-        let past: Vec<WriteRequest> = (0..5).map(|n| counting_query(150 + n * 37, 0)).collect();
-        let now = [counting_query(limit, 8192)];
-        assert_same_after_restart(&options, &past, &now);
-        let stopped = apply_and_summarize(&options, &past, &now, false).contains("execute timeout");
-        seen[usize::from(stopped)] = true;
-    }
-    assert_eq!(
-        seen,
-        [true, true],
-        "the row counts must include both a query within the step budget and a query that exceeds it"
-    );
-}
-
 #[test]
 fn manually_edited_statistics_take_effect_immediately() {
     let before = [
@@ -151,32 +125,6 @@ fn defer_foreign_keys_is_scoped_to_its_request() {
     let errors: Vec<_> = replies.iter().map(super::first_statement_error).collect();
     let violated = Some("FOREIGN KEY constraint failed");
     assert_eq!(errors, [None, violated, violated, None]);
-}
-
-#[test]
-fn exhausted_step_budget_does_not_affect_other_entries() {
-    let options = DatabaseOptions {
-        limits: SqlLimits {
-            steps_max: 50_000,
-            ..SqlLimits::default()
-        },
-        ..DatabaseOptions::default()
-    };
-    let endless = "INSERT INTO t WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s) SELECT x FROM s";
-    let mut fixture = Fixture::with_options(options);
-    let batch = [
-        make_write_entry(1, make_execute_request(&["CREATE TABLE t(a)"])),
-        make_write_entry(2, make_execute_request(&["INSERT INTO t VALUES(1)"])),
-        make_write_entry(3, make_execute_request(&[endless])),
-        make_write_entry(4, make_execute_request(&["INSERT INTO t VALUES(2)"])),
-        make_write_entry(5, make_execute_request(&["INSERT INTO t VALUES(3)", endless])),
-    ];
-    let replies = fixture.applier().apply(&batch).unwrap();
-    let errors: Vec<_> = replies.iter().map(super::first_statement_error).collect();
-    let is_stopped = |error: &Option<&str>| error.is_some_and(|error| error.starts_with("statement stopped"));
-    let stopped: Vec<bool> = errors.iter().map(is_stopped).collect();
-    assert_eq!(stopped, [false, false, true, false, true], "{errors:?}");
-    assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,2");
 }
 
 /// Returns writes that create and drop many tables. SQLite's internal order of tables depends on how many tables the

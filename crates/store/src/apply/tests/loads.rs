@@ -1,5 +1,4 @@
-//! Tests loads: replacing the database, skipping a load, running out of disk space, and deleting obsolete staging
-//! files.
+//! Tests loads: replacing the database, running out of disk space, and deleting obsolete staging files.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,26 +18,20 @@ use sqlite::{
 use super::super::load::Generations;
 use super::super::{Entry, GenerationSwitch};
 use super::{Fixture, command_entry, make_execute_request};
-use crate::apply::skip::Skips;
 
 const LOAD_ID: u64 = 7;
 
-/// Generation storage that announces a skip of entry `skipped` while the next database is being built.
-struct SkippingGenerations {
+/// Generation storage without a node.
+struct TestGenerations {
     store: Mutex<GenerationStore>,
-    skips: Arc<Skips>,
-    skipped: Option<u64>,
 }
 
-impl Generations for SkippingGenerations {
+impl Generations for TestGenerations {
     fn root_dir(&self) -> PathBuf {
         self.store.lock().current().db_dir().to_owned()
     }
 
     fn begin(&self) -> Result<PendingGeneration, Error> {
-        if let Some(index) = self.skipped {
-            self.skips.announce(index);
-        }
         self.store.lock().begin_generation()
     }
 
@@ -99,40 +92,23 @@ fn make_load_entries(form: LoadFormat, bytes: Bytes) -> [Entry; 2] {
     ]
 }
 
-/// Loads a database file at index 3, and announces a skip of entry `skipped` during the load. Returns the error code
-/// and the resulting table names.
-fn run_file_load(skipped: Option<u64>) -> (String, String) {
+#[test]
+fn loading_a_file_replaces_the_database() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
     fixture.execute("CREATE TABLE own(a)");
     let store = GenerationStore::open(dir.path()).unwrap();
-    let skips = fixture.applier().skips();
-    fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+    fixture.applier().enable_loads(Arc::new(TestGenerations {
         store: Mutex::new(store),
-        skips,
-        skipped,
     }));
     let replies = fixture
         .applier()
         .apply(&make_load_entries(LoadFormat::File, build_database_file()))
         .unwrap();
-    let code = replies[1]
-        .error
-        .as_ref()
-        .map_or(String::new(), |error| error.code.clone());
+    assert_eq!(replies[1].error, None);
     fixture.apply_write(make_execute_request(&["CREATE TABLE later(a)"]));
     let tables = fixture.query_value("SELECT group_concat(name) FROM sqlite_schema WHERE name NOT LIKE 'sqlite%'");
-    (code, tables)
-}
-
-#[test]
-fn loading_a_file_replaces_the_database() {
-    assert_eq!(run_file_load(None), (String::new(), "loaded,later".to_owned()));
-}
-
-#[test]
-fn load_skipped_during_the_swap_has_no_effect() {
-    assert_eq!(run_file_load(Some(3)), ("skipped".to_owned(), "own,later".to_owned()));
+    assert_eq!(tables, "loaded,later");
 }
 
 /// A disk that becomes full after a given number of SQLite writes.
@@ -161,11 +137,8 @@ fn load_can_be_retried_after_disk_full_at_any_write() {
         disk::install_faults(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
         let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
         fixture.execute("CREATE TABLE own(a)");
-        let skips = fixture.applier().skips();
-        fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+        fixture.applier().enable_loads(Arc::new(TestGenerations {
             store: Mutex::new(GenerationStore::open(dir.path()).unwrap()),
-            skips,
-            skipped: None,
         }));
         fixture.applier().apply(&entries[..1]).unwrap();
         disk.writes_left.store(writes_allowed, Relaxed);
@@ -198,11 +171,8 @@ fn restart_keeps_staging_files_until_the_load_is_durable() {
     fixture.execute("CREATE TABLE own(a)");
     let enable_loads = |fixture: &mut Fixture| {
         let store = Mutex::new(GenerationStore::open(dir.path()).unwrap());
-        let skips = fixture.applier().skips();
-        fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+        fixture.applier().enable_loads(Arc::new(TestGenerations {
             store,
-            skips,
-            skipped: None,
         }));
     };
     enable_loads(&mut fixture);

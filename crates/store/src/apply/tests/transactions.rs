@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use command::entry::{AbortTransaction, CommandAction, TransactionCommit, TransactionStatement};
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply};
-use sqlite::{Fork, ForkLimits, ForkOptions, ForkPool, ForkStatementLimits, ReaderPool, ReaderPoolOptions};
+use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry, without_timings};
 
@@ -26,7 +26,7 @@ impl Client {
             ReaderPoolOptions::default(),
             Arc::new(Instant::now),
         );
-        let pool = ForkPool::new(Arc::new(readers), fixture.options.clone(), ForkLimits::default());
+        let pool = ForkPool::new(Arc::new(readers), fixture.options.clone(), 8);
         let fork = pool.open(&ForkOptions::default()).unwrap();
         let transaction = TransactionCommit {
             base: fork.content_id(),
@@ -39,8 +39,7 @@ impl Client {
 
     fn run(mut self, sql: &str) -> Self {
         let (statement, kind, seed) = (Statement::new(sql), RequestKind::Request, 7);
-        let limits = ForkStatementLimits::default();
-        let result = self.fork.run(&statement, kind, CLOCK_US, seed, limits).unwrap();
+        let result = self.fork.run(&statement, kind, CLOCK_US, seed).unwrap();
         self.transaction.requires_unchanged_base |= result.requires_unchanged;
         self.transaction.statements.push(TransactionStatement {
             statement: Some(statement),

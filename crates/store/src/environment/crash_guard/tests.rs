@@ -1,17 +1,19 @@
-//! Tests for which crashes are attributed to an entry, and when the entry is blocked.
+//! Tests for which crashes are attributed to an entry or a request, and when it is blocked.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use command::entry::{Command, CommandAction};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRequest};
 use log::testing::MemDisk;
 use net::{BoxFuture, Channel, Duplex};
 
-use super::{CrashGuard, Environment, Error, HostMachine};
-use crate::environment::{Clock, Random, Runner, Transport};
+use super::{CrashGuard, Environment, Error, RequestFingerprint};
+use crate::environment::{Clock, HostMachine, Random, Runner, Transport};
 use crate::member::Peer;
 
-const HOUR_US: i64 = 3_600_000_000;
+const MINUTE_US: i64 = 60_000_000;
 
 struct NoTransport;
 
@@ -60,7 +62,6 @@ impl Fixture {
                 runner: Runner::Inline,
                 machine: HostMachine {
                     boot_id: "first".to_owned(),
-                    memory_bytes: 1 << 30,
                 },
                 crash_guard: Arc::default(),
             },
@@ -76,14 +77,9 @@ impl Fixture {
         guard
     }
 
-    /// Crashes two processes while they apply only entry 7, then starts a third.
-    fn crash_twice_and_restart(&self) -> CrashGuard {
-        for _ in 0..2 {
-            let guard = self.start_process(6);
-            assert!(guard.allowed_batch_len(7, 1).is_ok());
-            guard.begin_batch(7, 7);
-        }
-        self.start_process(6)
+    /// Returns whether `guard` lets `request` run.
+    fn begin_request(&self, guard: &CrashGuard, request: RequestFingerprint) -> bool {
+        guard.begin_request(request, self.clock.as_ref()).is_ok()
     }
 }
 
@@ -107,15 +103,14 @@ fn entry_is_blocked_after_two_crashes_in_isolation() {
     guard.begin_batch(7, 7);
     let guard = fixture.start_process(6);
     assert!(is_blocked(&guard, 7));
-    assert!(
-        is_blocked(&fixture.start_process(6), 7),
-        "a restart without an attempt keeps the entry blocked"
-    );
+    let guard = fixture.start_process(6);
+    assert!(!is_blocked(&guard, 7), "a restart tries the entry once more");
+    guard.begin_batch(7, 7);
+    assert!(is_blocked(&fixture.start_process(6), 7));
     assert!(
         !is_blocked(&fixture.start_process(7), 8),
         "the entry was eventually applied"
     );
-    assert!(!fixture.dir.path().join("crash").exists());
 }
 
 #[test]
@@ -126,7 +121,7 @@ fn exits_unrelated_to_the_entry_are_not_counted_as_crashes() {
         fixture.start_process(6).begin_batch(6, 6);
         let failed = fixture.start_process(6);
         failed.begin_batch(7, 7);
-        failed.abort_batch();
+        failed.clear();
         let stopped = fixture.start_process(6);
         stopped.begin_batch(7, 7);
         stopped.expect_exit();
@@ -143,35 +138,48 @@ fn apply_panic_counts_as_a_crash_despite_a_clean_shutdown() {
     for _ in 0..2 {
         let guard = fixture.start_process(6);
         guard.begin_batch(7, 7);
-        guard.record_panic();
+        guard.record_crash();
         guard.expect_exit();
     }
     assert!(is_blocked(&fixture.start_process(6), 7));
 }
 
-#[test]
-fn blocked_entry_is_retried_on_request_or_with_more_memory() {
-    let mut fixture = Fixture::new();
-    let guard = fixture.crash_twice_and_restart();
-    guard.allow_retry(8);
-    assert!(is_blocked(&guard, 7));
-    guard.allow_retry(7);
-    assert!(guard.allowed_batch_len(7, 5).is_ok_and(|count| count == 1));
-    fixture.environment.machine.memory_bytes *= 2;
-    assert!(!is_blocked(&fixture.start_process(6), 7));
+fn make_request(sql: &str, key: &str) -> RequestFingerprint {
+    let write = WriteRequest {
+        statements: vec![Statement::new(sql)],
+        key: Some(IdempotencyKey { origin: Some(KeyOrigin::Client(ClientKey { key: key.to_owned(), ..ClientKey::default() })) }),
+        ..WriteRequest::default()
+    };
+    RequestFingerprint::new(&Command::new(Some(CommandAction::Write(write))))
 }
 
 #[test]
-fn blocked_entry_is_retried_after_an_hour_and_then_daily() {
-    let fixture = Fixture::new();
-    assert!(is_blocked(&fixture.crash_twice_and_restart(), 7));
-    fixture.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
+fn request_is_rejected_for_ten_minutes_after_crashing_any_two_nodes() {
+    let (fixture, peer) = (Fixture::new(), Fixture::new());
+    // Give the peer's processes other IDs.
+    peer.environment.random.next();
+    for (node, key) in [(&fixture, "first"), (&peer, "second")] {
+        let guard = node.start_process(6);
+        assert!(node.begin_request(&guard, make_request("crash", key)));
+        guard.record_crash();
+    }
     let guard = fixture.start_process(6);
-    assert!(!is_blocked(&guard, 7));
-    guard.begin_batch(7, 7);
-    assert!(is_blocked(&fixture.start_process(6), 7));
-    fixture.clock.0.fetch_add(23 * HOUR_US, Ordering::Relaxed);
-    assert!(is_blocked(&fixture.start_process(6), 7));
-    fixture.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
-    assert!(!is_blocked(&fixture.start_process(6), 7));
+    let retry = make_request("crash", "third");
+    assert!(fixture.begin_request(&guard, retry), "one crash is tolerated");
+    guard.merge_request_crashes(peer.start_process(6).request_crashes().iter(), 0);
+    assert!(!fixture.begin_request(&guard, retry));
+    assert!(fixture.begin_request(&guard, make_request("other", "third")));
+    fixture.clock.0.fetch_add(10 * MINUTE_US, Ordering::Relaxed);
+    assert!(fixture.begin_request(&guard, retry));
+}
+
+#[test]
+fn kill_counts_only_against_requests_with_the_same_key() {
+    let fixture = Fixture::new();
+    for _ in 0..2 {
+        assert!(fixture.begin_request(&fixture.start_process(6), make_request("common", "first")));
+    }
+    let guard = fixture.start_process(6);
+    assert!(!fixture.begin_request(&guard, make_request("common", "first")));
+    assert!(fixture.begin_request(&guard, make_request("common", "second")));
 }

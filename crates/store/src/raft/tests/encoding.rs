@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::{Command, CommandAction, SkipEntry, TransactionCommit};
+use command::entry::{Command, CommandAction, TransactionCommit};
+use command::request::WriteRequest;
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, VoteRequest};
 
-use crate::raft::proposal::{LogId, MemberRecord, Membership, Proposal, RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::proposal::{LogId, MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::tests::make_proposal;
 use crate::raft::{codec, messages};
 
 fn at(term: u64, index: u64) -> Position {
@@ -35,12 +37,13 @@ fn make_joint_membership() -> Membership {
 }
 
 fn make_sample_entries() -> Vec<RaftEntry> {
-    let command = Command::new(Some(CommandAction::Skip(SkipEntry { index: 3 })));
+    let mut command = Command::new(Some(CommandAction::Write(WriteRequest::default())));
+    command.executed_at = Some(at(4, 3));
     [
         EntryPayload::Blank,
         EntryPayload::Membership(make_joint_membership()),
-        EntryPayload::Normal(Proposal::new(command)),
-        EntryPayload::Normal(Proposal::new(Command::new(None))),
+        EntryPayload::Normal(make_proposal(command)),
+        EntryPayload::Normal(make_proposal(Command::new(None))),
     ]
     .into_iter()
     .enumerate()

@@ -29,7 +29,7 @@ fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeCon
     };
     let entry = RaftEntry {
         log_id: log_id(Position { term: 1, index }),
-        payload: EntryPayload::Normal(Proposal::new(Command::new(Some(CommandAction::Write(write))))),
+        payload: EntryPayload::Normal(tests::make_proposal(Command::new(Some(CommandAction::Write(write))))),
     };
     AppendEntriesRequest {
         vote: Vote {
@@ -64,6 +64,7 @@ where
     let progress = Arc::new(NodeProgress::new(
         ReplicaHealth::default(),
         Arc::new(tests::FrozenClock),
+Arc::default(),
     ));
     progress.set_retain_from(retain_from);
     let follower = FollowerProgress {

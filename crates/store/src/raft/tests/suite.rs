@@ -119,8 +119,9 @@ impl Fixture {
         let progress = Arc::new(NodeProgress::new(
             ReplicaHealth::default(),
             Arc::new(tests::FrozenClock),
+Arc::default(),
         ));
-        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default(), 0, Arc::default());
+        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default());
         let entry_source = EntrySource {
             id: NodeId(1),
             log: log.clone(),

@@ -164,155 +164,35 @@ fn maximum_rowid_is_rejected() {
 }
 
 const INFINITE_CTE: &str = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c)";
-const STEP_LIMIT_ERROR: &str = "!statement stopped: it exceeded the limit on virtual machine steps for a write; increase db_timeout to raise the limit";
-
-fn database_with_step_limit(steps_max: u64) -> Fixture {
-    Fixture::with_limits(SqlLimits {
-        steps_max,
-        ..SqlLimits::default()
-    })
-}
 
 #[test]
-fn infinite_statement_is_stopped() {
-    let mut db = database_with_step_limit(1_000_000);
-    db.execute("CREATE TABLE t(a)");
+fn infinite_statement_can_be_interrupted() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a); CREATE VIRTUAL TABLE f USING fts5(a)");
+    let interrupt = db.writer.interrupt_handle();
     for endless in [
         format!("INSERT INTO t {INFINITE_CTE} SELECT x FROM c"),
+        format!("INSERT INTO f {INFINITE_CTE} SELECT x FROM c"),
         format!("CREATE TABLE u AS {INFINITE_CTE} SELECT x FROM c"),
+        format!("INSERT INTO t VALUES(1); {INFINITE_CTE} SELECT count(*) FROM c"),
     ] {
-        assert_eq!(db.execute(&endless), STEP_LIMIT_ERROR);
+        interrupt.request_after(20);
+        let result = db.try_apply(&make_write_request(RequestKind::Request, false, &[&endless]));
+        assert!(matches!(result, Err(Error::Interrupted)), "{endless}: {result:?}");
+        interrupt.clear();
+        db.writer.rollback().unwrap();
     }
-    assert_eq!(
-        db.request(&format!("{INFINITE_CTE} SELECT count(*) FROM c")),
-        STEP_LIMIT_ERROR
-    );
     assert_eq!(db.request("SELECT count(*) FROM t"), "[count(*): 0]");
     assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
     assert_eq!(db.execute("CREATE TABLE u(a)"), "1/1");
 }
 
 #[test]
-fn request_can_override_the_step_budget() {
-    let mut db = database_with_step_limit(100_000);
+fn value_size_is_limited() {
+    let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
-    let mut some = make_write_request(
-        RequestKind::Execute,
-        false,
-        &[&format!("INSERT INTO t {INFINITE_CTE} SELECT x FROM c LIMIT 20000")],
-    );
-    assert_eq!(format_reply(&db.apply(&some)), STEP_LIMIT_ERROR);
-    some.steps_max = 1_000_000;
-    assert_eq!(format_reply(&db.apply(&some)), "20000/20000");
-    some.steps_max = 50_000;
-    assert_eq!(format_reply(&db.apply(&some)), "!execute timeout");
-    assert_eq!(db.request("SELECT count(*) FROM t"), "[count(*): 20000]");
-}
-
-#[test]
-fn byte_budget_is_enforced() {
-    let mut db = Fixture::with_limits(SqlLimits {
-        steps_max: 1_000_000,
-        stored_bytes_max: 20_000_000,
-        ..SqlLimits::default()
-    });
-    let byte_limit_error = "!statement stopped: it stored more bytes than the limit for a write; split it into smaller writes, \
-                    or increase db_timeout";
-    db.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
-    db.execute("CREATE TABLE w(a PRIMARY KEY, b) WITHOUT ROWID");
-    for table in ["t", "w"] {
-        let insert =
-            |rows: u32| format!("INSERT INTO {table} {INFINITE_CTE} SELECT x, randomblob(1000000) FROM c LIMIT {rows}");
-        assert_eq!(db.execute(&insert(1_000_000)), byte_limit_error);
-        assert_eq!(db.execute(&insert(21)), byte_limit_error);
-        assert_eq!(db.request(&format!("SELECT count(*) FROM {table}")), "[count(*): 0]");
-        assert!(db.execute(&insert(19)).ends_with("/19"));
-        // Overwriting existing data with the same amount of new data does not count toward the byte limit.
-        for _ in 0..2 {
-            assert!(
-                db.execute(&format!("UPDATE {table} SET b=randomblob(1000000)"))
-                    .ends_with("/19")
-            );
-        }
-        assert_eq!(
-            db.execute(&format!("UPDATE {table} SET b=randomblob(3000000)")),
-            byte_limit_error
-        );
-    }
-    let mut more = make_write_request(
-        RequestKind::Execute,
-        false,
-        &[&format!(
-            "INSERT INTO t {INFINITE_CTE} SELECT x+100, randomblob(1000000) FROM c LIMIT 25"
-        )],
-    );
-    more.steps_max = 3_000_000;
-    assert!(format_reply(&db.apply(&more)).ends_with("/25"));
-}
-
-#[test]
-fn full_text_tables_have_a_smaller_byte_budget() {
-    let mut db = Fixture::with_limits(SqlLimits {
-        steps_max: 1_000_000,
-        stored_bytes_max: 64_000_000,
-        ..SqlLimits::default()
-    });
-    for (table, module) in [("f4", "fts4(x)"), ("f5", "fts5(x)"), ("bare", "fts5(x, content='')")] {
-        db.execute(&format!("CREATE VIRTUAL TABLE {table} USING {module}"));
-        // Use distinct words, because the index stores each word only once.
-        let insert = |rows: u32| {
-            format!(
-                "INSERT INTO {table}(x) {INFINITE_CTE} SELECT replace(hex(randomblob(50000)), '0', ' ') FROM c LIMIT {rows}"
-            )
-        };
-        let endless = db.execute(&insert(1_000_000));
-        assert!(
-            endless.starts_with("!statement stopped: it stored more bytes"),
-            "{table}: {endless}"
-        );
-        assert!(db.execute(&insert(10)).ends_with("/10"), "{table}");
-        assert_eq!(
-            db.request(&format!("SELECT count(*) FROM {table}_docsize")),
-            "[count(*): 10]"
-        );
-    }
-}
-
-#[test]
-fn large_values_do_not_reduce_the_step_budget() {
-    let mut db = database_with_step_limit(1_000_000);
-    db.execute("CREATE TABLE t(a, n)");
-    let first =
-        format!("INSERT INTO t {INFINITE_CTE} SELECT zeroblob(1 + 2000000 * (x=1)), random() FROM c LIMIT 20000");
-    assert_eq!(db.execute(&first), "20000/20000");
-    assert_eq!(db.execute("UPDATE t SET n=n || 'x'"), "20000/20000");
-    assert_eq!(
-        db.execute("INSERT INTO t VALUES(zeroblob(100000000), 1)"),
-        "!string or blob too big"
-    );
-}
-
-#[test]
-fn schema_changes_have_no_step_budget() {
-    let mut db = database_with_step_limit(30_000);
-    db.execute("CREATE TABLE t(a, b, c)");
-    for _ in 0..5 {
-        let some = format!("INSERT INTO t {INFINITE_CTE} SELECT x, random(), 'some text' FROM c LIMIT 1500");
-        assert!(db.execute(&some).ends_with("/1500"));
-    }
-    db.execute("INSERT INTO t VALUES(1, 2, zeroblob(2000000))");
-    assert_eq!(db.execute("UPDATE t SET a=a+1"), STEP_LIMIT_ERROR);
-    for change in [
-        "ALTER TABLE t DROP COLUMN a",
-        "CREATE INDEX i ON t(b)",
-        "REINDEX",
-        "ANALYZE",
-        "ALTER TABLE t ADD COLUMN d CHECK(d IS NULL)",
-        "DROP TABLE t",
-    ] {
-        let result = db.execute(change);
-        assert!(!result.starts_with('!'), "{change}: {result}");
-    }
+    let result = db.execute("INSERT INTO t VALUES(zeroblob(100000000))");
+    assert_eq!(result, "!string or blob too big");
 }
 
 #[test]
@@ -378,27 +258,6 @@ fn schema_exceeding_node_memory_is_a_retryable_failure() {
     );
     db.writer.rollback().unwrap();
     assert!(!db.execute("CREATE TABLE small(a)").starts_with('!'));
-}
-
-#[test]
-fn virtual_table_writes_have_no_step_budget() {
-    let mut db = database_with_step_limit(30_000);
-    db.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
-    db.execute("CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)");
-    db.execute("CREATE TABLE t(a)");
-    db.execute("CREATE TABLE plain(a)");
-    db.execute("CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f VALUES(new.a); END");
-    let some = format!("{INFINITE_CTE} SELECT x FROM c LIMIT 5000");
-    for sql in [
-        format!("INSERT INTO f {some}"),
-        format!("INSERT INTO t {some}"),
-        format!("INSERT INTO r SELECT x, 1, 2 FROM ({some})"),
-        "INSERT INTO plain SELECT a FROM f LIMIT 5000".to_owned(),
-    ] {
-        let result = db.execute(&sql);
-        assert!(result.ends_with("/5000"), "{sql}: {result}");
-    }
-    assert_eq!(db.execute(&format!("INSERT INTO plain {some}")), STEP_LIMIT_ERROR);
 }
 
 #[test]

@@ -116,19 +116,6 @@ fn case_sensitive_like_does_not_affect_internal_queries() {
     let sensitive = "PRAGMA case_sensitive_like=ON";
     let result = db.execute(&format!("{sensitive}; CREATE TABLE x(a REFERENCES SQLITE_QUORLITE)"));
     assert!(result.starts_with("!foreign key refers to sqlite_quorlite"), "{result}");
-    db.execute("CREATE TABLE t(a)");
-    db.execute(&format!("{sensitive}; CREATE VIRTUAL TABLE f USING fts5(a)"));
-    // Writes to a virtual table have no step budget, even if the table was created with `case_sensitive_like` on.
-    let mut many = make_write_request(
-        RequestKind::Execute,
-        false,
-        &[
-            "INSERT INTO f WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
-                                                  SELECT x FROM c LIMIT 5000",
-        ],
-    );
-    many.steps_max = 10_000;
-    assert_eq!(format_reply(&db.apply(&many)), "5000/5000");
 }
 
 #[test]

@@ -1,0 +1,178 @@
+//! Tests that a write that cannot finish fails on the leader, and never reaches the log.
+
+use std::time::Duration;
+
+use command::request::{ReadLevel, RequestKind, Statement, WriteReply};
+use store::config::Config;
+use store::{Error, Node, WriteOptions};
+use tokio::task::JoinHandle;
+
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+
+const ENDLESS_INSERT: &str =
+    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+
+type PendingWrite = JoinHandle<Result<WriteReply, Error>>;
+
+async fn form_cluster_with_table(names: &[&str]) -> (Cluster, Node) {
+    let cluster = Cluster::form(names).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    (cluster, leader)
+}
+
+fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
+    let (node, write) = (node.clone(), node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true));
+    tokio::spawn(async move { node.write_with(write, options, TIMEOUT).await.0 })
+}
+
+/// Starts an endless write, and returns it with its ID once it is running.
+async fn start_endless_write(node: &Node) -> (PendingWrite, u64) {
+    let pending = spawn_write(node, ENDLESS_INSERT, WriteOptions::default());
+    let running = || node.active_writes().into_iter().find(|write| write.is_running);
+    (pending, wait_for("a running write", running).await.id)
+}
+
+/// Queues a write behind a running one.
+async fn queue_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
+    let count = node.active_writes().len();
+    let pending = spawn_write(node, sql, options);
+    wait_for("a queued write", || (node.active_writes().len() > count).then_some(())).await;
+    pending
+}
+
+async fn read_table(node: &Node) -> Vec<String> {
+    let rows = query(node, "SELECT id FROM t ORDER BY rowid", ReadLevel::None).await;
+    rows.expect("allowed")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timeout_fails_only_the_slow_write_of_a_batch() {
+    let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
+    let (blocker, id) = start_endless_write(&leader).await;
+    let start = leader.applied();
+    let limited = WriteOptions {
+        execution_time_max: Duration::from_millis(200),
+        ..WriteOptions::default()
+    };
+    let before = queue_write(&leader, "INSERT INTO t VALUES(1)", WriteOptions::default()).await;
+    let slow = queue_write(&leader, ENDLESS_INSERT, limited).await;
+    let after = queue_write(&leader, "INSERT INTO t VALUES(2)", WriteOptions::default()).await;
+    assert!(leader.cancel_write(id));
+    assert!(matches!(blocker.await.expect("no panic"), Err(Error::WriteCanceled)));
+    assert!(matches!(slow.await.expect("no panic"), Err(Error::WriteTimeout)));
+    assert_eq!(before.await.expect("no panic").expect("a reply").index, start + 1);
+    assert_eq!(after.await.expect("no panic").expect("a reply").index, start + 2);
+    cluster.assert_converged(start + 2).await;
+    assert_eq!(read_table(&cluster.follower().await).await, ["1", "2"]);
+    assert_eq!(leader.status().mispredicted_batches, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_take_turns_and_abandoned_writes_are_canceled() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let (blocker, _) = start_endless_write(&leader).await;
+    let mut pending = Vec::new();
+    for (client_id, value) in [(1, 10), (1, 11), (1, 12), (2, 20), (2, 21)] {
+        let options = WriteOptions {
+            client_id,
+            ..WriteOptions::default()
+        };
+        pending.push(queue_write(&leader, &format!("INSERT INTO t VALUES({value})"), options).await);
+    }
+    let abandoned = queue_write(&leader, "INSERT INTO t VALUES(99)", WriteOptions::default()).await;
+    for write in [abandoned, blocker] {
+        write.abort();
+        assert!(write.await.is_err());
+    }
+    for write in pending {
+        write.await.expect("no panic").expect("a reply");
+    }
+    assert_eq!(read_table(&leader).await, ["10", "20", "11", "21", "12"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_write_is_rejected_when_leadership_moves() {
+    let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
+    let (endless, _) = start_endless_write(&leader).await;
+    leader.transfer_leadership(None, TIMEOUT).await.expect("transferred");
+    let result = endless.await.expect("no panic");
+    assert!(matches!(result, Err(Error::NotLeader { .. })), "{result:?}");
+    let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(1)"]).await;
+    cluster.assert_converged(last.index).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn maintenance_statement_has_no_default_timeout() {
+    let (_cluster, node) = form_cluster_with_table(&["a"]).await;
+    let time_max = |sql: &str| node.execution_time_max(&[Statement::new(sql)], None);
+    for sql in ["CREATE UNIQUE INDEX i ON t(id);", "alter table t drop id", "VACUUM"] {
+        assert_eq!(time_max(sql), Duration::MAX, "{sql}");
+    }
+    for sql in ["DELETE FROM t", "CREATE TABLE u AS SELECT 1", "DROP TABLE u; DELETE FROM t"] {
+        assert_eq!(time_max(sql), Duration::from_secs(60), "{sql}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requested_timeout_is_capped_by_node_config() {
+    let cap = Duration::from_secs(5);
+    let cluster = Cluster::form_with(&["a"], |config| config.write_timeout_max = cap).await;
+    assert_eq!(cluster.leader().await.execution_time_max(&[], Some(Duration::MAX)), cap);
+}
+
+/// Creates a full-text table with a token of two million characters. Returns a statement whose full-text search copies
+/// that token once per search term, and therefore needs a lot of memory.
+async fn prepare_large_search(leader: &Node) -> &'static str {
+    execute_ok(leader, &["CREATE TABLE t(id)", "CREATE VIRTUAL TABLE f USING fts4(x)"]).await;
+    // Use separate transactions, so that FTS4 stores the long token in the root node of its own index segment.
+    execute_ok(leader, &["INSERT INTO f VALUES('red fox')"]).await;
+    execute_ok(leader, &["INSERT INTO f VALUES(hex(zeroblob(1000000)))"]).await;
+    "INSERT INTO t SELECT count(*) FROM f WHERE f MATCH (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 64) \
+     SELECT group_concat('red', ' OR ') FROM c)"
+}
+
+/// Returns a cluster in which only node c has too little memory for [`prepare_large_search`], and its leader.
+async fn form_cluster_with_small_node_c(is_c_leader: bool) -> (Cluster, Node) {
+    let limit_c = |config: &mut Config| {
+        if config.name == "c" {
+            config.limits.entry_memory_max = 64 << 20;
+        }
+    };
+    let names = if is_c_leader { ["c", "a", "b"] } else { ["a", "b", "c"] };
+    let cluster = Cluster::form_with(&names, limit_c).await;
+    loop {
+        let leader = cluster.leader().await;
+        if (leader.peer().name == "c") == is_c_leader {
+            return (cluster, leader);
+        }
+        // The transfer can time out on a busy machine. The loop retries it.
+        leader.transfer_leadership(None, TIMEOUT).await.ok();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_exceeding_leader_memory_is_discarded() {
+    let (cluster, leader) = form_cluster_with_small_node_c(true).await;
+    let search = prepare_large_search(&leader).await;
+    let before = leader.applied();
+    let result = execute(&leader, &[search]).await;
+    assert!(matches!(result, Err(Error::WriteTooExpensive(_))), "{result:?}");
+    assert_eq!(execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index, before + 1);
+    cluster.assert_converged(before + 1).await;
+    assert_eq!(read_table(&leader).await, ["2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
+    let (cluster, leader) = form_cluster_with_small_node_c(false).await;
+    let search = prepare_large_search(&leader).await;
+    execute_ok(&leader, &[search]).await;
+    let has_resynced = |node: &&Node| node.status().health.resyncs == 1;
+    wait_for("a resync", || cluster.nodes.iter().find(has_resynced)).await;
+    let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(2)"]).await;
+    cluster.assert_converged(last.index).await;
+    for node in &cluster.nodes {
+        assert_eq!(read_table(node).await, ["1", "2"]);
+    }
+}
