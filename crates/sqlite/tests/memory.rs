@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::request::{OutcomeKind, RequestKind, Statement, WriteRequest};
+use command::request::{RequestKind, Statement, WriteRequest};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::open::open_reader;
 use sqlite::{

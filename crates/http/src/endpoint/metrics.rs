@@ -273,7 +273,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
     use MetricType::Counter;
     use MetricType::Gauge;
     #[rustfmt::skip]
-    let unlabeled: [(&str, MetricType, &str, u64); 16] = [
+    let unlabeled: [(&str, MetricType, &str, u64); 17] = [
         ("quorlite_raft_is_leader", Gauge, "1 if this node is the leader.", (status.role == Role::Leader).into()),
         ("quorlite_raft_has_leader", Gauge, "1 if this node knows which node is the leader.", status.leader.is_some().into()),
         ("quorlite_ready", Gauge, "1 if this node has applied all entries committed before its startup and can serve requests.", status.ready.into()),

@@ -19,6 +19,7 @@ pub mod extensions;
 pub mod load;
 mod maintenance;
 mod open;
+mod sqlite_versions;
 pub mod status;
 pub mod transaction;
 mod write_lock;

@@ -66,7 +66,7 @@ impl Node {
         let lock = identity::lock_data_dir(&config.dir)?;
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
-        let health = ReplicaHealth::open(&config.dir, &databases.current())?;
+        let health = ReplicaHealth::open(&config, &databases.current())?;
         let progress = Arc::new(NodeProgress::new(
             health,
             environment.clock.clone(),

@@ -416,20 +416,6 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: Peer, ind
     false
 }
 
-/// Fetches the health reports of `peers` concurrently, over new connections. Returns each peer's name with its report,
-/// or with `None` if it did not respond.
-pub(crate) async fn fetch_health_reports(
-    raft_node: &RaftNode,
-    peers: Vec<Peer>,
-) -> Vec<(String, Option<HealthReport>)> {
-    let requests = peers.into_iter().map(|peer| async move {
-        let name = peer.name.clone();
-        let response = fetch_state_hashes(&mut ControlClient::new(raft_node.dialer.clone(), peer)).await;
-        (name, response.ok().map(HealthReport::from))
-    });
-    join_all(requests).await
-}
-
 impl From<StateHashesResponse> for HealthReport {
     fn from(response: StateHashesResponse) -> Self {
         let state_hash = |message: &StateHashMessage| {
@@ -454,6 +440,7 @@ impl From<StateHashesResponse> for HealthReport {
             source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
             clock_offset_us: None,
             extensions: response.extensions.map(|set| set.extensions),
+            sqlite_version: response.sqlite_version,
             applied: response.applied,
             blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
             delivered: response.delivered,
@@ -486,6 +473,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         quarantines: report.quarantines.0,
         last_quarantine: report.quarantines.1,
         source: report.source.map_or(0, |source| source.0),
+        sqlite_version: report.sqlite_version,
         applied: report.applied,
         clock_us,
         extensions: report.extensions.map(|extensions| ExtensionSet { extensions }),

@@ -228,6 +228,9 @@ pub(crate) struct StateHashesResponse {
     /// See [`HealthReport::request_crashes`].
     #[prost(message, repeated, tag = "21")]
     pub request_crashes: Vec<RequestCrash>,
+    /// The version of SQLite that the node runs.
+    #[prost(string, tag = "22")]
+    pub sqlite_version: String,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

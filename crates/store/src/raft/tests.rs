@@ -1,5 +1,12 @@
 //! Unit tests for the Raft module, including openraft's storage test suite.
 
+use std::sync::Arc;
+
+use command::entry::Command;
+use tokio::time::Instant;
+
+use crate::raft::proposal::Proposal;
+
 mod encoding;
 mod entry_cache;
 mod log_check;

@@ -22,4 +22,5 @@ mod restarts;
 mod single_node;
 mod support;
 mod transactions;
+mod upgrades;
 mod write_queue;

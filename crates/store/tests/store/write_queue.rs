@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use command::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use store::config::Config;
-use store::{Error, Node, WriteOptions};
+use store::node::write_queue::WriteOptions;
+use store::{Error, Node};
 use tokio::task::JoinHandle;
 
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};

@@ -11,10 +11,11 @@ use std::ops::RangeInclusive;
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use command::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
-use sqlite::{DatabaseOptions, SqlLimits};
+use sqlite::{DatabaseOptions};
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
-use crate::apply::thread::InlineApplyPolicy;
+use crate::apply::open_batch::{BatchStep, Batching};
+use crate::apply::{Applier, EntryBody};
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
 const RANDOM_ENTRIES_PER_SCRIPT: usize = 160;
@@ -216,14 +217,12 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
             fixture.applier().make_durable().unwrap();
         }
         let (batch, later) = rest.split_at((1 + random_below(&mut rng, batch_max)).min(rest.len()));
-        let inline = match batch_max > 1 {
-            true => {
-                fixture.applier().set_inline_policy(InlineApplyPolicy::Random(plan));
-                fixture.applier().try_apply_inline(batch).unwrap()
-            }
-            false => None,
-        };
-        let batch_replies = inline.unwrap_or_else(|| fixture.applier().apply(batch).unwrap());
+        if batch_max > 1 {
+            // A leader usually executes exactly the entries that are committed next, but not always.
+            let count = [0, batch.len(), random_below(&mut rng, rest.len())][random_below(&mut rng, 3)];
+            execute_ahead(fixture.applier(), &rest[..count]);
+        }
+        let batch_replies = fixture.applier().apply(batch).unwrap();
         assert_eq!(batch_replies.len(), batch.len());
         for (entry, reply) in batch.iter().zip(batch_replies) {
             replies.insert(entry.position.index, without_timings(reply));
@@ -236,6 +235,20 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
         content_hash: fixture.content_hash(),
         effects,
         replies,
+    }
+}
+
+/// Executes as many of `entries` as a leader could put in one batch, and leaves the transaction open.
+fn execute_ahead(applier: &mut Applier, entries: &[Entry]) {
+    for entry in entries {
+        if !matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
+            return;
+        }
+        match applier.execute_ahead(entry.clone(), i64::MAX).unwrap() {
+            BatchStep::Executed => {}
+            BatchStep::ExecutedLast => return,
+            BatchStep::NeedsEmptyBatch => return applier.discard_open_batch().unwrap(),
+        }
     }
 }
 

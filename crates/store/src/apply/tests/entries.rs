@@ -7,7 +7,7 @@ use bytes::Bytes;
 use command::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
 
 use super::{
-    Entry, EntryBody, Fixture, Position, command_entry, first_statement_error, make_execute_request, make_write_entry,
+    Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry,
 };
 
 fn settings_entry(index: u64, settings: ClusterSettings) -> Entry {
