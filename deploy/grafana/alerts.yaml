@@ -19,8 +19,8 @@ groups:
         annotations:
           summary: A stuck log entry is blocking all writes on {{ $labels.instance }}
           description: >-
-            Check /status?key=store.raft on each node. If apply_wait_reason reports a full disk, free up disk space. Otherwise, skip the
-            entry that applying_index reports.
+            Check /status?key=store.raft on each node. If apply_wait_reason reports a full disk, free up disk space. Otherwise, wait for
+            the entry that applying_index reports.
           runbook: docs/operations/troubleshooting.md#writes-hang
 
       - alert: QuorliteEntryBlocked
@@ -29,8 +29,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is blocked at log entry {{ $value }}, which crashes the node or needs too much memory"
           description: >-
-            If another voter has applied the entry, the node recovers automatically. Otherwise, upgrade the node, give it more memory, or
-            skip the entry. The node's /readyz response lists the commands.
+            If another voter has applied the entry, the node recovers automatically. Otherwise, upgrade the node or give it more memory,
+            and restart it.
           runbook: docs/operations/troubleshooting.md#a-write-crashes-nodes
 
       - alert: QuorliteNodeDown

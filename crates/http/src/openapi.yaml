@@ -707,11 +707,11 @@ paths:
   /quorlite/queries:
     get:
       tags: [diagnostics]
-      summary: List the reads that are running on this node
+      summary: List the reads and writes that are running on this node
       operationId: queries
       responses:
         "200":
-          description: The running reads, oldest first.
+          description: The running reads and the writes that can still be canceled, oldest first.
           content:
             application/json:
               schema:
@@ -722,9 +722,10 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [id, sql, age, client]
+                      required: [id, kind, sql, age, client]
                       properties:
                         id: { type: integer }
+                        kind: { type: string, enum: [read, write, waiting_write] }
                         sql: { type: string }
                         age: { type: number }
                         client: { type: string, nullable: true }
@@ -733,7 +734,7 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
     delete:
       tags: [diagnostics]
-      summary: Cancel a running read
+      summary: Cancel a read or a write
       operationId: endQuery
       parameters:
         - name: id
@@ -746,68 +747,6 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "404": { $ref: "#/components/responses/Text" }
-  /quorlite/skip:
-    post:
-      tags: [cluster]
-      summary: Skip a log entry that is blocking all later writes
-      operationId: skip
-      parameters:
-        - name: index
-          in: query
-          required: true
-          description: The log index of the entry, shown as store.raft.applying_index in /status.
-          schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
-        - name: force
-          in: query
-          allowEmptyValue: true
-          description: Skip the entry even if a voter has applied it or is unreachable. This can discard an acknowledged write.
-          schema: { type: string }
-        - $ref: "#/components/parameters/timeout"
-      responses:
-        "200":
-          description: The entry was skipped and had no effect.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [skipped, skip_index, message]
-                properties:
-                  skipped: { type: integer }
-                  skip_index: { type: integer }
-                  message: { type: string }
-        "400": { $ref: "#/components/responses/BadRequest" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
-        "409": { $ref: "#/components/responses/Text" }
-        "500": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
-  /quorlite/retry:
-    post:
-      tags: [cluster]
-      summary: Retry applying the blocked log entry on this node
-      operationId: retry
-      parameters:
-        - name: index
-          in: query
-          required: true
-          description: The log index of the entry, shown as store.raft.blocked_index in /status.
-          schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
-      responses:
-        "200":
-          description: The node is retrying the entry. If the entry crashes the process again, it remains blocked after the restart.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [retried, message]
-                properties:
-                  retried: { type: integer }
-                  message: { type: string }
-        "400": { $ref: "#/components/responses/BadRequest" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
-        "409": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
   /quorlite/resync:
     post:
       tags: [cluster]
@@ -1165,7 +1104,7 @@ components:
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The write was applied, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
-        - {"enum": ["skipped"], "x-status": 200, "description": "The leader or an operator skipped the log entry because it blocked the entries after it.", "x-write-applied": "No", "x-retry": "No. The same write is likely to block the cluster again."}
+        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, or has crashed the server twice.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
         - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
         - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout or a node restart.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}

@@ -89,7 +89,7 @@ fn check_accessors(params: &Params) {
     assert!(!params.linearizable_timeout().is_zero());
     assert!(params.freshness().is_none_or(|freshness| !freshness.is_zero()));
     assert!(params.trailing_logs().is_none_or(|count| count > 0));
-    let _ = (params.level(), params.index(), params.atomic());
+    let _ = (params.level(), params.atomic());
 }
 
 /// Returns whether the parameters in `model` really have the problem that `error` reports.

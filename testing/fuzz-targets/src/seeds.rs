@@ -413,6 +413,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
 
 fn sample_operations() -> impl Iterator<Item = Operation> {
     let sql = SqlRequest {
+        client_id: 9,
         statements: sample_statements(),
         atomic: true,
         key: Some(make_idempotency_key(KeyOrigin::Forward(ForwardKey {

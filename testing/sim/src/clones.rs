@@ -27,6 +27,7 @@ use crate::files::{self, MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::machine::{Machine, format_error_chain};
 use crate::network::MachineId;
+use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, SimProcess};
 use crate::release::Release;
 use crate::rng::SeededRng;
@@ -113,11 +114,16 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
     let process = Arc::new(SimProcess::new(name.clone(), world.write_budget.clone()));
     process.set_release(cloned.release);
     let dir = cloned.dir.clone();
+    let poison = PoisonTrigger {
+        poison: world.poison.clone(),
+        machine: CLONE_MACHINE,
+        crash_guard: Arc::default(),
+    };
     let files = ProcessFiles::new(
         MachineFiles::default(),
         dir.clone(),
         process.clone(),
-        (world.trace.clone(), world.poison.clone()),
+        (world.trace.clone(), poison),
     );
     sqlite::disk::install_faults(dir.clone(), Arc::new(files));
     world.network.listen(CLONE_MACHINE, process.clone(), None);

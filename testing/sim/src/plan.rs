@@ -413,6 +413,9 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::LocalRandom
         | Mutation::LocalClock
         | Mutation::NoResultComparison
+        | Mutation::CommitBeforeQuorum
+        | Mutation::KeepOpenTransaction
+        | Mutation::ProposeWithoutExecuting
         | Mutation::KeepRolledBackChanges => None,
     }
 }

@@ -17,7 +17,7 @@ fn actions_are_logged_as_json_lines_and_failed_logins_are_rate_limited() {
         "remove node \"n3\"",
         Ok(()),
     );
-    log.log_action(None, None, "skip entry 7", Err("leader not found".to_owned()));
+    log.log_action(None, None, "remove node 7", Err("leader not found".to_owned()));
     for _ in 0..100 * FAILED_LOGINS_PER_SECOND_MAX {
         log.log_failed_login(Some("ada"), None);
     }

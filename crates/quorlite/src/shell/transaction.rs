@@ -682,9 +682,8 @@ fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     })?;
     let Some((at, error)) = result.error else { return Ok(()) };
     let statement = texts.get(at).copied().unwrap_or_default();
-    let hint = if error.starts_with("statement stopped") {
-        "; to apply the write limits to each statement instead of the whole transaction, load the script with \
-         .restore FILE"
+    let hint = if error.starts_with("execute timeout") {
+        "; to run the script without a time limit, load it with .restore FILE"
     } else {
         ""
     };

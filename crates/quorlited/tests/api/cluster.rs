@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use hyper::Method;
-use serde_json::Value;
 use tokio_rustls::TlsConnector;
 
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
@@ -385,72 +384,6 @@ async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
         .await;
     drop(unresponsive);
     assert_eq!(server.wait_for_exit().await.code(), Some(1));
-}
-
-/// A write that runs for hours before it reaches the limit on SQLite virtual machine steps, because its steps are slow.
-const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
-                       SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
-
-/// Returns whether a `/status?key=store.raft` response shows that the node has spent at least a second applying the
-/// current entry.
-fn is_applying_slowly(response: &crate::server::TestResponse) -> bool {
-    let raft = response.json();
-    let since = raft["apply_duration"].as_str().unwrap_or_default();
-    // A duration below one second, such as "900ms", fails to parse here, so the function returns false for it.
-    since
-        .trim_end_matches('s')
-        .parse::<f64>()
-        .is_ok_and(|seconds| seconds >= 1.0)
-}
-
-#[tokio::test]
-async fn long_running_write_does_not_block_shutdown() {
-    let (_temp_dir, dir) = temp_data_dir();
-    let args = ["-drain-timeout=0s"];
-    let mut server = TestServer::start(&dir, &args).await;
-    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let applying = server.wait_for("/status?key=store.raft", is_applying_slowly);
-    tokio::select! {
-        response = server.post("/db/execute", ENDLESS_WRITE) => panic!("the write finished: {}", response.body),
-        _ = applying => {}
-    }
-    server.send_signal("TERM");
-    assert_eq!(server.wait_for_exit().await.code(), Some(0), "{}", server.log());
-    // After a restart, the node applies the long-running write again, either while it opens the store or afterward.
-    // SIGTERM must stop the node in both cases.
-    let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
-    again.wait_for_log("database opened").await;
-    again.send_signal("TERM");
-    again.wait_for_exit().await;
-}
-
-#[tokio::test]
-async fn operator_can_skip_an_entry_that_is_still_being_applied() {
-    let cluster = TestCluster::form().await;
-    let [first, second, third] = &cluster.nodes[..] else {
-        panic!("three nodes")
-    };
-    first.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let operate = async {
-        let mut raft = Value::Null;
-        for node in [first, second, third] {
-            raft = node.wait_for("/status?key=store.raft", is_applying_slowly).await.json();
-        }
-        let index = raft["applying_index"].as_u64().unwrap();
-        let skipped = second.post(&format!("/quorlite/skip?index={index}"), "").await;
-        assert_eq!(skipped.status, 200, "{}", skipped.body);
-        assert_eq!(skipped.json()["skipped"], index);
-    };
-    let (response, ()) = tokio::join!(first.post("/db/execute", ENDLESS_WRITE), operate);
-    assert!(
-        response.body.contains("because it was blocking all later entries"),
-        "{}",
-        response.body
-    );
-    for node in [first, second, third] {
-        let written = node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
-        assert!(!written.contains("error"), "{written}");
-    }
 }
 
 #[tokio::test]

@@ -271,7 +271,7 @@ async fn extension_works_after_backup_load_snapshot_and_boot_import() {
 }
 
 #[tokio::test]
-async fn write_that_crashes_an_extension_can_be_skipped() {
+async fn write_that_crashes_an_extension_is_not_replayed() {
     let libraries = tempfile::tempdir().unwrap();
     compile_extension(libraries.path(), "dice", DICE_EXTENSION_SOURCE);
     let args = ["-extensions-path", libraries.path().to_str().unwrap()];
@@ -300,29 +300,6 @@ async fn write_that_crashes_an_extension_can_be_skipped() {
         .await;
     assert!(response.is_err(), "{response:?}");
     assert_eq!(server.wait_for_exit().await.code(), None);
-    let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
-    assert_eq!(again.wait_for_exit().await.code(), None);
-
-    // Follow the procedure in docs/guides/extensions.md.
-    fs::rename(dir.join("extensions"), dir.join("set-aside")).unwrap();
-    let waiting = TestServer::spawn(&dir, &Addresses::free(), &[]);
-    let ready = waiting
-        .wait_for("/readyz", |response| {
-            response
-                .body
-                .contains("this node is missing extensions that the cluster uses: dice.so")
-        })
-        .await;
-    let (_, rest) = ready.body.split_once("entry ").unwrap();
-    let index: u64 = rest.split(' ').next().unwrap().parse().unwrap();
-    let rows = waiting
-        .post_text("/db/query?level=none", r#"["SELECT n FROM t"]"#)
-        .await;
-    assert!(rows.contains("[[1]]"), "{rows}");
-    let skipped = waiting.post(&format!("/quorlite/skip?index={index}"), "").await;
-    assert_eq!(skipped.status, 200, "{}", skipped.body);
-    waiting.wait_ready().await;
-    waiting.stop().await;
     let server = TestServer::start(&dir, &args).await;
     let written = server.post_text("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
     assert!(!written.contains("error"), "{written}");

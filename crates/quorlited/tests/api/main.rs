@@ -30,6 +30,7 @@ mod recovery;
 mod reference;
 mod resource_exhaustion;
 mod server;
+mod slow_writes;
 mod tls;
 mod transactions;
 mod users;

@@ -4,8 +4,6 @@
 use std::process::Command;
 use std::time::Instant;
 
-use hyper::Method;
-use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -58,11 +56,11 @@ async fn temporary_files_are_created_inside_the_data_directory() {
     server.stop().await;
 }
 
-/// A write that fills the disk before it reaches the limit on SQLite virtual machine steps.
+/// A write that fills the disk before it times out.
 const DISK_FILLING_WRITE: &str = r#"["INSERT INTO b WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT randomblob(100000) FROM c"]"#;
 
 #[tokio::test]
-async fn entry_that_fills_the_disk_blocks_until_it_is_skipped() {
+async fn write_that_fills_the_disk_fails_and_frees_the_space() {
     if !can_mount() {
         return;
     }
@@ -71,32 +69,8 @@ async fn entry_that_fills_the_disk_blocks_until_it_is_skipped() {
     let small = format!("mount -t tmpfs -o size=160m t {disk}");
     let server = TestServer::start_in_shell(&small, MOUNT_NAMESPACE_WRAPPER, &temp_dir.path().join("data"), &[]).await;
     server.post_text("/db/execute", r#"["CREATE TABLE b(x)"]"#).await;
-    let written = server
-        .send(Method::POST, "/db/execute?timeout=1s", &[], DISK_FILLING_WRITE)
-        .await;
-    assert!(written.body.contains("error"), "{}", written.body);
-
-    let wait_reason = |status: &Value| status["raft"]["apply_wait_reason"].as_str().unwrap_or("").to_owned();
-    let status = server
-        .wait_for("/status?key=store", |response| {
-            !wait_reason(&response.json()).is_empty()
-        })
-        .await
-        .json();
-    let reason = wait_reason(&status);
-    let ready = server.get("/readyz").await;
-    assert_eq!(ready.status, 503);
-    assert!(ready.body.contains(&reason), "{}", ready.body);
-    let index = status["raft"]["applying_index"].as_u64().unwrap();
-    assert!(reason.contains(&format!("/quorlite/skip?index={index}")), "{reason}");
-    let rejected = server.post("/db/execute", r#"["INSERT INTO b VALUES(1)"]"#).await;
-    assert!(rejected.body.contains("not_appended"), "{}", rejected.body);
-
-    // Skip the entry that fills the disk. Restarting the node would not help, because it would apply the same entry
-    // again.
-    let skipped = server.post(&format!("/quorlite/skip?index={index}"), "").await;
-    assert_eq!(skipped.status, 200, "{}\n{}", skipped.body, server.log());
-    server.wait_ready().await;
+    let written = server.post("/db/execute", DISK_FILLING_WRITE).await.body;
+    assert!(written.contains("write_discarded"), "{written}");
     // Retry the write, because the node checks the free disk space only periodically.
     let deadline = Instant::now() + TEST_TIMEOUT;
     loop {

@@ -148,12 +148,7 @@ impl TestClient {
         self.clock_us += 1_234_000;
         let (clock_us, seed) = (self.clock_us, self.clock_us as u64);
         let statement = Statement::new(sql);
-        let result = self.fork.run(
-            &statement,
-            RequestKind::Request,
-            clock_us,
-            seed,
-        )?;
+        let result = self.fork.run(&statement, RequestKind::Request, clock_us, seed)?;
         self.entry.clock_us = clock_us;
         self.entry.requires_unchanged_base |= result.requires_unchanged;
         self.entry.statements.push(TransactionStatement {

@@ -31,8 +31,8 @@ use rusqlite::Connection;
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
-use crate::ffi::statement::to_sql_error;
 use crate::ffi::connection::{self, CheckpointProgress};
+use crate::ffi::statement::to_sql_error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::ffi::{functions, savepoints, vfs};
 use crate::open::{self, DatabaseOptions, SqlLimits};
@@ -267,7 +267,11 @@ impl DatabaseWriter {
             .engine()
             .with_internal("measure the database", |cached_connection| {
                 let connection = cached_connection.connection();
-                let count = |name| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0)).map_err(to_sql_error);
+                let count = |name| {
+                    connection
+                        .pragma_query_value(None, name, |row| row.get::<_, i64>(0))
+                        .map_err(to_sql_error)
+                };
                 Ok(count("page_count")? - count("freelist_count")?)
             })?;
         Ok(pages.unsigned_abs() * self.page_bytes)

@@ -83,7 +83,10 @@ async fn write_too_large_for_the_leader_disk_is_discarded() {
     let before = execute_ok(&leader, &["CREATE TABLE t(v)"]).await.index;
     let rejected = execute(&leader, &[LARGE_INSERT]).await;
     assert!(matches!(rejected, Err(Error::WriteTooExpensive(_))), "{rejected:?}");
-    assert_eq!(execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index, before + 1);
+    assert_eq!(
+        execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index,
+        before + 1
+    );
     disk.has_free_space.store(true, Ordering::Relaxed);
     execute_ok(&leader, &[LARGE_INSERT]).await;
 }

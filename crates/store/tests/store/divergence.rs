@@ -14,8 +14,7 @@ use crate::support::{
 };
 
 /// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
-const EXPENSIVE_INSERT: &str =
-    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
+const EXPENSIVE_INSERT: &str = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
      SELECT x FROM c WHERE x > 100000 OR length(hex(zeroblob(x))) > 0";
 
 /// Lowers node c's limit on the size of a value, so that node c diverges on expensive writes. In production, all nodes have

@@ -23,7 +23,10 @@ async fn form_cluster_with_table(names: &[&str]) -> (Cluster, Node) {
 }
 
 fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
-    let (node, write) = (node.clone(), node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true));
+    let (node, write) = (
+        node.clone(),
+        node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true),
+    );
     tokio::spawn(async move { node.write_with(write, options, TIMEOUT).await.0 })
 }
 
@@ -110,7 +113,11 @@ async fn maintenance_statement_has_no_default_timeout() {
     for sql in ["CREATE UNIQUE INDEX i ON t(id);", "alter table t drop id", "VACUUM"] {
         assert_eq!(time_max(sql), Duration::MAX, "{sql}");
     }
-    for sql in ["DELETE FROM t", "CREATE TABLE u AS SELECT 1", "DROP TABLE u; DELETE FROM t"] {
+    for sql in [
+        "DELETE FROM t",
+        "CREATE TABLE u AS SELECT 1",
+        "DROP TABLE u; DELETE FROM t",
+    ] {
         assert_eq!(time_max(sql), Duration::from_secs(60), "{sql}");
     }
 }
@@ -159,7 +166,10 @@ async fn write_exceeding_leader_memory_is_discarded() {
     let before = leader.applied();
     let result = execute(&leader, &[search]).await;
     assert!(matches!(result, Err(Error::WriteTooExpensive(_))), "{result:?}");
-    assert_eq!(execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index, before + 1);
+    assert_eq!(
+        execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index,
+        before + 1
+    );
     cluster.assert_converged(before + 1).await;
     assert_eq!(read_table(&leader).await, ["2"]);
 }

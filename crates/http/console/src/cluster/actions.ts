@@ -96,23 +96,6 @@ export function takeSnapshot(): void {
   );
 }
 
-export function skipEntry(index: number): void {
-  confirmAndSend(
-    {
-      title: `Skip entry ${formatCount(index)}?`,
-      lines: [
-        "The entry is canceled and rolled back on every node. A client that is waiting for it receives an error.",
-        "A node that has already applied the entry is quarantined and resyncs automatically.",
-      ],
-      request: { method: "POST", path: `/quorlite/skip?index=${index}` },
-      confirmLabel: "Skip entry",
-      kind: "danger",
-      permission: "load",
-    },
-    `Skipped entry ${formatCount(index)}.`,
-  );
-}
-
 export function resyncNode(): void {
   confirmAndSend(
     {

@@ -12,8 +12,6 @@ export interface HealthSummary {
   text: string;
   /** Whether to append links to the consoles of the other nodes. */
   showOtherConsoles?: boolean;
-  /** The index of the log entry that is blocking all later entries. */
-  stuckIndex?: number;
 }
 
 /** The inputs of the health checks. */
@@ -125,8 +123,8 @@ function checkStuckEntry({ status }: ClusterState): HealthSummary | undefined {
   const raft = status?.store.raft;
   const elapsedSeconds = raft?.applying_index ? parseDurationSeconds(raft.apply_duration) : 0;
   if (!raft || elapsedSeconds < STUCK_THRESHOLD_S) return undefined;
-  const text = "It is blocking all later writes. If it does not finish, you can skip it, which rolls it back on every node.";
-  return { level: "warn", title: `Entry ${formatCount(raft.applying_index)} has been running for ${formatDuration(elapsedSeconds)}.`, text, stuckIndex: raft.applying_index };
+  const text = "This node applies later writes after the entry has finished.";
+  return { level: "warn", title: `Entry ${formatCount(raft.applying_index)} has been running for ${formatDuration(elapsedSeconds)}.`, text };
 }
 
 function checkDisk({ disk, localId }: ClusterState): HealthSummary | undefined {

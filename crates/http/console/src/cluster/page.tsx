@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { Chart } from "../ui/chart";
 import { copyToClipboard } from "../ui/copy";
 import { formatCount, formatDuration } from "../format";
-import { checkConsistency, skipEntry, takeSnapshot } from "./actions";
+import { checkConsistency, takeSnapshot } from "./actions";
 import { parseDurationSeconds, assessHealth, type HealthSummary } from "./health";
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
@@ -69,11 +69,6 @@ function Headline() {
       </div>
       {isOpen && (
         <div class="actions">
-          {health.stuckIndex !== undefined && hasPermission("load") && (
-            <button class="plain red" onClick={() => skipEntry(health.stuckIndex ?? 0)}>
-              Skip entry…
-            </button>
-          )}
           {hasPermission("snapshot") && (
             <>
               <button class="plain" onClick={checkConsistency}>

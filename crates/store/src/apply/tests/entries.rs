@@ -6,9 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use command::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
 
-use super::{
-    Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry,
-};
+use super::{Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry};
 
 fn settings_entry(index: u64, settings: ClusterSettings) -> Entry {
     entry_at(

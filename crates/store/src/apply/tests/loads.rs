@@ -171,9 +171,7 @@ fn restart_keeps_staging_files_until_the_load_is_durable() {
     fixture.execute("CREATE TABLE own(a)");
     let enable_loads = |fixture: &mut Fixture| {
         let store = Mutex::new(GenerationStore::open(dir.path()).unwrap());
-        fixture.applier().enable_loads(Arc::new(TestGenerations {
-            store,
-        }));
+        fixture.applier().enable_loads(Arc::new(TestGenerations { store }));
     };
     enable_loads(&mut fixture);
     let text = Bytes::from_static(b"INSERT INTO own VALUES(1)");

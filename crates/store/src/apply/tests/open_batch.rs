@@ -78,7 +78,10 @@ fn entry_that_rolls_back_the_transaction_must_be_first_in_its_batch() {
     let step = applier.execute_ahead(conflict(3), i64::MAX).unwrap();
     assert_eq!(step, BatchStep::NeedsEmptyBatch);
     applier.discard_open_batch().unwrap();
-    assert_eq!(applier.execute_ahead(conflict(2), i64::MAX).unwrap(), BatchStep::Executed);
+    assert_eq!(
+        applier.execute_ahead(conflict(2), i64::MAX).unwrap(),
+        BatchStep::Executed
+    );
     applier.execute_ahead(make_insert(3, 1), i64::MAX).unwrap();
     assert_applies_like_follower(&mut leader, &[conflict(2), make_insert(3, 1)]);
 }

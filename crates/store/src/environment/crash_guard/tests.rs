@@ -147,7 +147,12 @@ fn apply_panic_counts_as_a_crash_despite_a_clean_shutdown() {
 fn make_request(sql: &str, key: &str) -> RequestFingerprint {
     let write = WriteRequest {
         statements: vec![Statement::new(sql)],
-        key: Some(IdempotencyKey { origin: Some(KeyOrigin::Client(ClientKey { key: key.to_owned(), ..ClientKey::default() })) }),
+        key: Some(IdempotencyKey {
+            origin: Some(KeyOrigin::Client(ClientKey {
+                key: key.to_owned(),
+                ..ClientKey::default()
+            })),
+        }),
         ..WriteRequest::default()
     };
     RequestFingerprint::new(&Command::new(Some(CommandAction::Write(write))))

@@ -64,7 +64,7 @@ where
     let progress = Arc::new(NodeProgress::new(
         ReplicaHealth::default(),
         Arc::new(tests::FrozenClock),
-Arc::default(),
+        Arc::default(),
     ));
     progress.set_retain_from(retain_from);
     let follower = FollowerProgress {

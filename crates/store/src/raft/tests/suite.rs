@@ -119,7 +119,7 @@ impl Fixture {
         let progress = Arc::new(NodeProgress::new(
             ReplicaHealth::default(),
             Arc::new(tests::FrozenClock),
-Arc::default(),
+            Arc::default(),
         ));
         let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default());
         let entry_source = EntrySource {

@@ -1,0 +1,85 @@
+//! Tests the ways to stop a write that would never finish: a timeout, cancellation, a disconnect and a shutdown.
+
+use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
+use crate::server::{TestServer, temp_data_dir};
+
+/// Each step of this write is slow, so a limit on steps would not stop it in time.
+const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
+                       SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
+
+/// Waits until `leader` is executing a write, and returns the write's ID.
+async fn wait_for_running_write(leader: &TestServer) -> u64 {
+    let listed = leader
+        .wait_for("/quorlite/queries", |response| {
+            response.json()["queries"][0]["kind"] == "write"
+        })
+        .await;
+    listed.json()["queries"][0]["id"].as_u64().unwrap()
+}
+
+/// Sends an endless write to `node`, and closes the connection once `leader` is executing the write.
+async fn abandon_endless_write(node: &TestServer, leader: &TestServer) {
+    tokio::select! {
+        response = node.post("/db/execute", ENDLESS_WRITE) => panic!("the write finished: {}", response.body),
+        _ = wait_for_running_write(leader) => {}
+    }
+}
+
+#[tokio::test]
+async fn endless_write_can_be_stopped_through_any_node() {
+    let cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
+    let leader = &cluster.nodes[0];
+    leader.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    for node in &cluster.nodes[..2] {
+        let timed_out = node.post_text("/db/execute?db_timeout=100ms", ENDLESS_WRITE).await;
+        assert!(timed_out.contains("execute timeout"), "{timed_out}");
+
+        let cancel = async {
+            let target = format!("/quorlite/queries?id={}", wait_for_running_write(leader).await);
+            assert_eq!(leader.send(hyper::Method::DELETE, &target, &[], "").await.status, 200);
+        };
+        let (canceled, ()) = tokio::join!(node.post("/db/execute", ENDLESS_WRITE), cancel);
+        assert!(canceled.body.contains("write_discarded"), "{}", canceled.body);
+
+        abandon_endless_write(node, leader).await;
+        let written = node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+        assert!(!written.contains("error"), "{written}");
+    }
+    let rows = cluster.nodes[2].post_text("/db/query", r#"["SELECT a FROM t"]"#).await;
+    assert!(rows.contains("[[1],[1]]"), "{rows}");
+}
+
+#[tokio::test]
+async fn default_timeout_applies_unless_the_request_sets_its_own() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-db-write-timeout=1ms"]).await;
+    let created = server
+        .post_text("/db/execute?db_timeout=1m", r#"["CREATE TABLE t(a)"]"#)
+        .await;
+    assert!(!created.contains("error"), "{created}");
+    let timed_out = server.post_text("/db/execute", ENDLESS_WRITE).await;
+    assert!(timed_out.contains("execute timeout"), "{timed_out}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn running_write_does_not_block_shutdown_or_restart() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = ["-drain-timeout=0s"];
+    let mut server = TestServer::start(&dir, &args).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let json = [("content-type", "application/json")];
+    let stop = async {
+        wait_for_running_write(&server).await;
+        server.send_signal("TERM");
+    };
+    let _ = tokio::join!(
+        server.try_send(hyper::Method::POST, "/db/execute", &json, ENDLESS_WRITE),
+        stop
+    );
+    assert_eq!(server.wait_for_exit().await.code(), Some(0), "{}", server.log());
+    let server = TestServer::start(&dir, &args).await;
+    let written = server.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+    assert!(!written.contains("error"), "{written}");
+    server.stop().await;
+}
