@@ -419,6 +419,7 @@ async fn propose_batch(
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
+    let mut may_be_aborted = false;
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
         // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
@@ -428,12 +429,17 @@ async fn propose_batch(
         {
             *key = Some(backend.queue_keys.next_key(&backend.node));
         }
+        let counters = &service.counters().requests;
         if !service.is_leader() && service.leader().is_some() {
-            increment(&service.counters().requests.queued_executions_not_leader);
+            increment(&counters.queued_executions_not_leader);
         }
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
+        if may_be_aborted && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
+            let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
+            return Ok(to_failure(&error, OUTCOME_UNKNOWN));
+        }
         if reply.as_ref().is_ok_and(sql::is_aborted) {
             reply = Err(Error::new(
                 FailureKind::WriteDiscarded,
@@ -443,7 +449,8 @@ async fn propose_batch(
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
             && matches!(error.kind(), FailureKind::WriteTimeout | FailureKind::WriteDiscarded)
         {
-            let earlier_reply = match sql.key.clone().filter(|_| unknown_outcome_error.is_some()) {
+            may_be_aborted = unknown_outcome_error.is_some();
+            let earlier_reply = match sql.key.clone().filter(|_| may_be_aborted) {
                 Some(key) => service.resolve_write(&caller, key).await.transpose(),
                 None => None,
             };
@@ -453,7 +460,6 @@ async fn propose_batch(
             Ok(result) => return Ok(result),
             Err(error) => error,
         };
-        let counters = &service.counters().requests;
         match error.outcome() {
             WriteOutcome::NotAppended => {
                 if error.kind() == FailureKind::NoLeader {

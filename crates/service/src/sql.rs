@@ -34,6 +34,7 @@ mod tests;
 
 const LEADER_FAILED_MESSAGE: &str =
     "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
+pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows whether the write was applied or discarded";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -150,6 +151,9 @@ impl Service {
     ) -> Result<Option<WriteReply>, Error> {
         let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
         let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
+        if is_reply_not_kept(&reply) {
+            return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));
+        }
         Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
@@ -389,4 +393,13 @@ fn is_blocked_pragma(sql: &str) -> bool {
         pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
             || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
     })
+}
+
+/// Returns whether the request's key is marked as used, but its reply is gone. Aborting a key also marks it as used, so
+/// this does not prove that the write was applied once [`Service::resolve_write`] has been called.
+pub(crate) fn is_reply_not_kept(reply: &WriteReply) -> bool {
+    reply
+        .error
+        .as_ref()
+        .is_some_and(|failure| failure.code == "reply_not_kept")
 }

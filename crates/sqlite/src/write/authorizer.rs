@@ -20,7 +20,7 @@ use crate::write::engine::{StatementFlags, WriterContext};
 #[cfg(test)]
 mod tests;
 
-const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
+pub(crate) const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
 const TEMP_UNSUPPORTED_MESSAGE: &str =
     "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
 pub(super) const RESERVED_NAME_MESSAGE: &str =

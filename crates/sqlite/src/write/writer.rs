@@ -38,6 +38,7 @@ use crate::ffi::{functions, savepoints, vfs};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
+use crate::write::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
 use crate::write::authorizer::{self, EnabledSettings, Setting};
 use crate::write::changes::EncodedGroup;
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
@@ -576,6 +577,13 @@ impl DatabaseWriter {
 
 /// Runs `sql`, a VACUUM statement, to completion. Fails if `sql` contains more than one statement.
 fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
+    // SQLite evaluates the file name before it calls the authorizer, and that expression may never finish.
+    if sql::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
+        return Err(SqlError::with_code(
+            rusqlite::ffi::SQLITE_AUTH,
+            ATTACH_UNSUPPORTED_MESSAGE,
+        ));
+    }
     let (statement, _, tail) = engine.prepare(sql)?;
     if !tail.trim().is_empty() {
         return Err(SqlError::new(VACUUM_IN_TRANSACTION_MESSAGE));

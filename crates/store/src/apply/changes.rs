@@ -522,7 +522,8 @@ impl ChangeWriter {
         if let Some(file) = &self.file
             && self.written > committed
         {
-            if let Err(error) = file.set_len(committed) {
+            // Another entry can commit at the same index, so a power loss must not bring the old changes back.
+            if let Err(error) = file.set_len(committed).and_then(|()| file.sync_data()) {
                 warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
             }

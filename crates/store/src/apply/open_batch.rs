@@ -99,7 +99,6 @@ impl Applier {
         }
         let is_first = self.open_batch.is_none();
         if is_first {
-            self.finish_rollback()?;
             self.open_batch = Some(OpenBatch::default());
             self.begin_transaction()?;
         }
@@ -155,21 +154,21 @@ impl Applier {
         self.database().writer.flush_large_transaction()
     }
 
-    /// Rolls back the open batch, if there is one.
+    /// Rolls back the open batch, if there is one, and completes any earlier rollback that failed.
     ///
     /// # Errors
     ///
     /// See [`Self::apply`].
     pub(crate) fn discard_open_batch(&mut self) -> Result<(), Error> {
         if self.open_batch.take().is_none() {
-            return Ok(());
+            return self.finish_rollback();
         }
         self.database().writer.resume();
         // A runaway write may have filled the disk with uncommitted WAL frames.
-        if self.database().writer.is_large_transaction() {
-            return self.rollback_for_retry();
-        }
         self.needs_rollback = true;
+        if self.database().writer.is_large_transaction() {
+            return self.finish_rollback();
+        }
         self.rollback()?;
         self.needs_rollback = false;
         Ok(())
@@ -192,7 +191,8 @@ impl Applier {
             return Ok(());
         };
         let count = batch.entries.len();
-        if count <= committed.len() && batch.entries.iter().zip(committed).all(is_same_entry) {
+        // A batch without entries may contain part of a request that failed.
+        if (1..=committed.len()).contains(&count) && batch.entries.iter().zip(committed).all(is_same_entry) {
             self.record_in_crash_guard(&committed[..count]);
             self.database().writer.resume();
             // After a failed COMMIT, the ordinary path finds the entry that is responsible.

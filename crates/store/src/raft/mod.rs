@@ -520,7 +520,7 @@ impl RaftNode {
             }
             Ok((position(&written.log_id), written.response.reply))
         });
-        converted.boxed()
+        converted.fuse().boxed()
     }
 
     /// Converts [`Error::Stopped`] to [`Error::QuarantinedDuringWrite`] if an appended entry got no reply because this

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use command::request::ReadLevel;
-use command::request::RequestKind;
 use store::Error;
 
 use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query};

@@ -80,8 +80,15 @@ impl BatchBuilder {
                 let mut state = self.queue.state.lock();
                 state.requeue(items.iter().map(|item| item.ticket));
                 // Blame a request only if it ran alone, because earlier requests also use memory and disk space.
-                if let (Some(BatchAbort::Failed(error)), [only]) = (filled?, &items[..]) {
-                    state.complete(only.ticket, Err(error));
+                match (filled, &items[..]) {
+                    (Ok(Some(BatchAbort::Failed(error))), [only]) => state.complete(only.ticket, Err(error)),
+                    (Ok(_), _) => {}
+                    (Err(error), _) => {
+                        drop(state);
+                        // The first error explains more than a failure of the rollback would.
+                        let _ = applier.discard_open_batch();
+                        return Err(error);
+                    }
                 }
             }
             count_max = items.len().saturating_sub(1);
@@ -125,7 +132,7 @@ impl BatchBuilder {
     /// Marks the next request as running, unless it does not fit in a batch that already has `bytes` bytes.
     fn start_next(&self, position: Position, interrupt: &Interrupt, bytes: &mut usize) -> Option<BatchItem> {
         let mut state = self.queue.state.lock();
-        let ticket = state.peek()?;
+        let ticket = state.peek_unexpired()?;
         let request = state.requests.get_mut(&ticket)?;
         let is_first = *bytes == 0;
         let is_shared = Batching::for_command(&request.command) == Batching::Shared;
@@ -214,16 +221,16 @@ impl BatchBuilder {
         let running = state.running.take()?;
         let is_interrupted = running.interrupt.is_requested();
         running.interrupt.clear();
+        if let Some(request) = state.requests.get_mut(&running.ticket) {
+            request.deadline += running.started_at.elapsed();
+        }
         if is_interrupted {
             return Some(match running.is_preemptible {
                 true => BatchAbort::Preempted,
                 false => BatchAbort::Failed(Error::WriteTimeout),
             });
         }
-        state.requests.get_mut(&running.ticket)?.phase = Phase::Executed {
-            index: position.index,
-            duration: running.started_at.elapsed(),
-        };
+        state.requests.get_mut(&running.ticket)?.phase = Phase::Executed { index: position.index };
         None
     }
 }

@@ -121,6 +121,8 @@ struct Request {
     options: WriteOptions,
     bytes: usize,
     submitted_at: Instant,
+    /// When the request stops waiting. Execution time is added to the deadline.
+    deadline: Instant,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
     _permit: ProposalPermit,
@@ -133,7 +135,6 @@ enum Phase {
     /// The request is in a batch for log index `index`, and can no longer be canceled.
     Executed {
         index: u64,
-        duration: Duration,
     },
 }
 
@@ -235,6 +236,19 @@ impl QueueState {
         };
         let next = self.waiting.range(after_last_client..).next();
         next.or(self.waiting.first()).copied()
+    }
+
+    /// Like [`Self::peek`], but first drops requests whose client has disconnected and whose deadline has passed.
+    /// Otherwise the retries of an endless write with an idempotency key would pile up.
+    fn peek_unexpired(&mut self) -> Option<Ticket> {
+        loop {
+            let ticket = self.peek()?;
+            let request = self.requests.get(&ticket)?;
+            if !request.completion.is_closed() || Instant::now() < request.deadline {
+                return Some(ticket);
+            }
+            self.complete(ticket, Err(Error::EnqueueTimeout));
+        }
     }
 
     /// Removes `ticket`, which [`Self::peek`] has returned, from the requests that are waiting.
@@ -353,6 +367,7 @@ impl Node {
             options,
             bytes,
             submitted_at: Instant::now(),
+            deadline,
             phase: Phase::Waiting,
             completion,
             _permit: permit,
@@ -370,7 +385,7 @@ impl Node {
                 #[expect(clippy::expect_used, reason = "the queue outlives this future")]
                 return completion.expect("a request should leave the queue only through `complete`");
             }
-            self.inner.expire_unless_running(ticket, deadline);
+            self.inner.expire_unless_running(ticket);
             check_at = Instant::now() + RUNNING_POLL_INTERVAL;
         }
     }
@@ -390,18 +405,21 @@ impl Node {
 }
 
 impl Inner {
-    /// Fails a request that is past its `deadline`, unless executing its statements accounts for the delay.
-    fn expire_unless_running(&self, ticket: Ticket, deadline: Instant) {
+    /// Fails a request that is past its deadline, unless its statements are running.
+    fn expire_unless_running(&self, ticket: Ticket) {
         let progress = &self.raft_node.progress;
         let applying = progress.apply_status.applying.lock().map(|(index, _)| index);
         let applying = applying.filter(|_| progress.apply_wait.reason().is_none());
         let mut state = self.write_queue.state.lock();
-        let error = match state.requests.get(&ticket).map(|request| request.phase) {
+        let expired = state
+            .requests
+            .get(&ticket)
+            .filter(|request| request.deadline <= Instant::now());
+        let error = match expired.map(|request| request.phase) {
             None | Some(Phase::Running) => return,
             Some(Phase::Waiting) => Error::EnqueueTimeout,
             // VACUUM, for example, runs only after it is committed.
-            Some(Phase::Executed { index, .. }) if applying == Some(index) => return,
-            Some(Phase::Executed { duration, .. }) if deadline.elapsed() < duration => return,
+            Some(Phase::Executed { index }) if applying == Some(index) => return,
             Some(Phase::Executed { .. }) => Error::ApplyTimeout,
         };
         state.complete(ticket, Err(error));

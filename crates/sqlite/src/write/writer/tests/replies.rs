@@ -228,6 +228,8 @@ fn vacuum_must_be_the_only_statement_and_preserves_system_tables() {
         db.execute("VACUUM; SELECT 1"),
         "!cannot VACUUM from within a transaction"
     );
+    let endless = "VACUUM into (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c)";
+    assert!(db.execute(endless).starts_with("!ATTACH"));
     assert!(db.execute("VACUUM INTO '/tmp/never'").starts_with("!ATTACH"));
     assert_eq!(db.execute("INSERT INTO t VALUES(2)"), "2/1");
     assert_eq!(
