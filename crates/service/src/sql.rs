@@ -12,20 +12,29 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use command::request::{RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout};
+use command::entry::AbortTransaction;
+use command::error::{SQLITE_INTERRUPT, SqlError};
+use command::request::{
+    IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest,
+};
 use command::rows::RowEncoder;
 use sqlite::QueryOptions;
-use store::node::ReadRequest;
+use store::node::write_queue::WriteOptions;
+use store::node::{ABORTED_CODE, ReadRequest};
 
 use crate::counters::increment;
 use crate::error::{Error, FailureKind};
-use crate::operation::{Operation, OperationResponse, SqlRequest};
+use crate::operation::{ForwardedRequest, Operation, OperationResponse, SqlRequest};
 use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
 use crate::route::RouteError;
 use crate::{Backend, Caller, Served, Service, authorize};
 
 #[cfg(test)]
 mod tests;
+
+const LEADER_FAILED_MESSAGE: &str =
+    "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
+pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows whether the write was applied or discarded";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -80,8 +89,68 @@ impl Service {
         check_request(caller, &sql)?;
         if kind == RequestKind::Query {
             check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
+            return self.run(caller, &mut operation(sql).into(), encoder).await;
         }
-        self.run(caller, &mut operation(sql).into(), encoder).await
+        let client_id = caller.client_id();
+        self.route_write(caller, operation(SqlRequest { client_id, ..sql }), encoder)
+            .await
+    }
+
+    /// Runs a request that may write. Reports a timeout as the result of the statements, as rqlite does, and tries to
+    /// resolve an unknown outcome.
+    async fn route_write<E: ResultEncoder>(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<OperationResponse>, Error> {
+        let started_at = tokio::time::Instant::now();
+        let mut forwarded = ForwardedRequest::from(operation);
+        let served = self.run(caller, &mut forwarded, encoder).await;
+        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation)
+        else {
+            return served;
+        };
+        let timeout = caller.timeout.saturating_sub(started_at.elapsed());
+        // A client's own key stays unresolved, so that the client can still retry the write.
+        let key = sql
+            .key
+            .clone()
+            .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
+        let reply = match (error.kind(), key) {
+            (FailureKind::WriteTimeout, _) => make_timeout_reply(&sql, error),
+            (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
+                let caller = Caller {
+                    timeout,
+                    ..caller.clone()
+                };
+                match Box::pin(self.resolve_write(&caller, key)).await {
+                    Ok(Some(reply)) => reply,
+                    Ok(None) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
+                    Err(_) => return served,
+                }
+            }
+            _ => return served,
+        };
+        Ok(Served {
+            response: OperationResponse::Reply(reply),
+            served_by: None,
+        })
+    }
+
+    /// Determines the outcome of the write with `key` without running the write. Returns its reply, or `None` if it had
+    /// no effect and never will.
+    pub(crate) async fn resolve_write(
+        &self,
+        caller: &Caller,
+        key: IdempotencyKey,
+    ) -> Result<Option<WriteReply>, Error> {
+        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
+        let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
+        if is_reply_not_kept(&reply) {
+            return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));
+        }
+        Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
     /// Runs the statements of `operation` on this node.
@@ -113,27 +182,29 @@ impl Service {
         kind: RequestKind,
     ) -> Result<OperationResponse, RouteError> {
         self.check_not_restoring()?;
-        let prepared = backend.node.prepare_write(WriteRequest {
-            steps_max: match sql.db_timeout_us {
-                0 => 0,
-                us => steps_for_timeout(Duration::from_micros(us)),
-            },
+        let options = WriteOptions {
+            execution_time_max: sql.execution_time_max(&backend.node),
+            client_id: sql.client_id,
+            client: caller.client,
+        };
+        let write = WriteRequest {
             key: sql.key.take(),
             application_tables: sql.application_tables,
             session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
-        });
-        match backend.node.write_prepared(&prepared, caller.timeout).await {
+        };
+        let (result, submitted) = backend.node.write_with(write, options, caller.timeout).await;
+        match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
                 let time = Duration::from_nanos(ns);
                 if self.is_slow(time) {
-                    self.log_slow_in_background(backend, prepared.into_write().statements, time, caller);
+                    self.log_slow_in_background(backend, submitted.into_write().statements, time, caller);
                 }
                 Ok(OperationResponse::Reply(reply))
             }
             Err(error) => {
-                let write = prepared.into_write();
+                let write = submitted.into_write();
                 (sql.statements, sql.key) = (write.statements, write.key);
                 Err(error.into())
             }
@@ -197,6 +268,28 @@ impl Service {
         if sql.atomic {
             increment(transactions);
         }
+    }
+}
+
+/// Returns whether `reply` reports that [`Service::resolve_write`] has prevented the write from taking effect.
+pub(crate) fn is_aborted(reply: &WriteReply) -> bool {
+    reply.error.as_ref().is_some_and(|error| error.code == ABORTED_CODE)
+}
+
+/// Returns the reply for a write that timed out. The whole request was discarded, so every statement reports `error`.
+/// An atomic request stops at its first error.
+fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
+    let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
+    let count = if sql.atomic { 1 } else { statements.count().max(1) };
+    WriteReply {
+        outcomes: vec![
+            StatementResult::new(OutcomeKind::Error(SqlError::with_code(
+                SQLITE_INTERRUPT,
+                error.to_string()
+            )));
+            count
+        ],
+        ..WriteReply::default()
     }
 }
 
@@ -298,4 +391,13 @@ fn is_blocked_pragma(sql: &str) -> bool {
         pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
             || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
     })
+}
+
+/// Returns whether the request's key is marked as used, but its reply is gone. Aborting a key also marks it as used, so
+/// this does not prove that the write was applied once [`Service::resolve_write`] has been called.
+pub(crate) fn is_reply_not_kept(reply: &WriteReply) -> bool {
+    reply
+        .error
+        .as_ref()
+        .is_some_and(|failure| failure.code == "reply_not_kept")
 }

@@ -235,6 +235,15 @@ pub struct TransactionStatements {
     /// A statement to describe. If present, no statements are run.
     #[prost(string, optional, tag = "12")]
     pub describe: Option<String>,
+    /// The limit on the execution time of these statements, in microseconds; 0 selects the server's default.
+    #[prost(uint64, tag = "20")]
+    pub db_timeout_us: u64,
+}
+
+impl TransactionStatements {
+    pub(crate) fn execution_timeout(&self) -> Option<Duration> {
+        (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us))
+    }
 }
 
 /// A request to commit or roll back a transaction.
@@ -513,6 +522,7 @@ impl Service {
             statements,
             kind: kind.into(),
             describe: None,
+            db_timeout_us: 0,
         };
         self.transact_on_owner(caller, statements).await
     }
@@ -730,6 +740,7 @@ impl Service {
             }
             .map(|description| reply.description = description),
             None => {
+                transaction.set_execution_timeout(request.execution_timeout());
                 let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
                 let results = running.await.map_err(Error::from);
                 results.map(|results| reply.results = results)

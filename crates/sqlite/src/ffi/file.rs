@@ -29,7 +29,6 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::ffi::vfs::{TemporaryName, VfsDirectory};
 use crate::wal::{self, WalFloor};
-use crate::write::budget;
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
 pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
@@ -109,7 +108,6 @@ struct FileState {
     /// Bytes that can still be written to a temporary file before the next fsync.
     bytes_until_sync: Cell<u64>,
     maintains_floor: bool,
-    is_wal: bool,
     /// Whether writes are blocked because the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
@@ -164,12 +162,8 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         maintains_floor,
         injector,
     } = opened;
-    let is_wal = path
-        .as_ref()
-        .is_some_and(|path| path.as_os_str().as_encoded_bytes().ends_with(b"-wal"));
     let state = Box::into_raw(Box::new(FileState {
         path,
-        is_wal,
         _temporary: temporary,
         dir,
         size: Cell::new(0),
@@ -346,12 +340,6 @@ unsafe extern "C" fn write(
             }
         }
         let code = match state.injected_fault_action(|injector, path| injector.on_write(path, offset as u64, data)) {
-            FaultAction::Proceed if state.is_wal && !budget::charge_wal_write(data.len() as u64) => {
-                // The statement has written half of its byte limit to the WAL. Abort it with `SQLITE_FULL`, so that the
-                // writer reruns it with exact byte counting (see `WriteBudget`). The disk is not actually full, so no
-                // failure is recorded.
-                return ffi::SQLITE_FULL;
-            }
             FaultAction::Proceed if !state.try_grow(offset as u64 + data.len() as u64) => ffi::SQLITE_FULL,
             FaultAction::Proceed => call!(file, xWrite, ffi::SQLITE_IOERR_WRITE, buffer, length, offset),
             FaultAction::Pretend => ffi::SQLITE_OK,

@@ -22,7 +22,7 @@ use crate::write::engine::{StatementFlags, WriterContext};
 #[cfg(test)]
 mod tests;
 
-const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
+pub(crate) const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
 const TEMP_UNSUPPORTED_MESSAGE: &str =
     "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
 pub(super) const RESERVED_NAME_MESSAGE: &str =
@@ -227,7 +227,6 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     // `changes()`, so only the statement's own writes set the `DML` flag.
     match (request.accessor, &request.action) {
         (None, _) => context.add_flags(StatementFlags::DML),
-        (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::TRIGGER_DELETES),
         (Some(_), _) => {}
     }
     Ok(())

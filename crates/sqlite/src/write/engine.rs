@@ -30,8 +30,8 @@ use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
 use crate::write::authorizer::{EnabledSettings, Setting};
-use crate::write::budget::WriteBudget;
 use crate::write::changes::RowChanges;
+use crate::write::interrupt::Interrupt;
 use crate::{disk, limits, system_tables};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
@@ -80,6 +80,10 @@ impl<'a> Engine<'a> {
         &self,
         sql: &'q str,
     ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
+        // Statements that are too short to reach the progress handler must not prolong an interrupted request.
+        if self.context.interrupt.is_requested() {
+            return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
+        }
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql);
         let flags = self.context.end_prepare();
@@ -472,16 +476,14 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Starts counting the VM steps of a user statement and makes it interruptible.
-    pub(crate) fn begin_statement(&self, flags: StatementFlags) {
-        self.context.budget.begin_statement(flags);
-        self.context.budget.interrupt.attach(self.connection());
+    /// Makes the user statement that is about to run interruptible.
+    pub(crate) fn begin_statement(&self) {
+        self.context.interrupt.attach(self.connection());
     }
 
-    /// Stops counting VM steps and disables interrupts.
+    /// Disables interrupts.
     pub(crate) fn end_statement(&self) {
-        self.context.budget.end_statement();
-        self.context.budget.interrupt.detach();
+        self.context.interrupt.detach();
     }
 
     /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
@@ -508,9 +510,12 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Fails if the VFS or the allocator recorded a failure, the database is corrupt, or another process has locked the
-    /// database.
+    /// database. Returns [`Error::Interrupted`] after an [`Interrupt`], whatever SQLite has reported.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
+        if self.context.interrupt.is_requested() {
+            return Err(Error::Interrupted);
+        }
         match error.primary_code() {
             ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::NodeFailure {
                 what: "run a statement".to_owned(),
@@ -583,7 +588,7 @@ impl VirtualTables {
 }
 
 /// State shared between a writer and the authorizer, SQL functions and hooks on the writer's connection. The state
-/// includes the current log entry's random number generator, counters and budget, and the flags of the statement being
+/// includes the current log entry's random number generator and counters, and the flags of the statement being
 /// prepared.
 ///
 /// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
@@ -617,8 +622,7 @@ pub(crate) struct WriterContext {
     virtual_tables: Mutex<VirtualTables>,
     /// Number of WAL frames after the last commit.
     pub(crate) wal_frames: AtomicU32,
-    /// The resource budget of the current entry.
-    pub(crate) budget: WriteBudget,
+    pub(crate) interrupt: Interrupt,
     random: Mutex<ChaCha8Rng>,
     /// The replicated value of `changes()` at the start of the running statement.
     pub(crate) changes: AtomicI64,
@@ -631,8 +635,6 @@ pub(crate) struct WriterContext {
     pub(crate) dropped_table: DroppedTable,
     /// Row changes captured from the current entry.
     pub(crate) row_changes: RowChanges,
-    /// Set while the preupdate hook charges the size of modified rows to the byte budget.
-    pub(crate) counts_bytes: AtomicBool,
     /// Whether the current entry may access the `quorlite run` tables.
     pub(crate) allows_application_tables: AtomicBool,
 }
@@ -644,14 +646,6 @@ pub(crate) struct DroppedTable {
     name: Mutex<Vec<u8>>,
     is_counting: AtomicBool,
     rows: AtomicI64,
-}
-
-/// The state of an entry's random number generator and its remaining step budget, saved so that a retry of the entry
-/// can resume from the same state.
-pub(crate) struct ResourceUsage {
-    /// Number of words consumed from the entry's random stream.
-    random_words: u128,
-    ticks_left: u64,
 }
 
 /// Properties of a statement, collected by the authorizer while the statement is prepared.
@@ -674,8 +668,8 @@ impl StatementFlags {
     pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
     /// The statement may add a foreign key to the schema.
     pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
-    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. The user cannot split such a
-    /// statement into smaller batches, so the write budget does not apply. CREATE TABLE is excluded because `CREATE
+    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
+    /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
     /// TABLE … AS` runs an arbitrary query.
     pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
     /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
@@ -695,9 +689,6 @@ impl StatementFlags {
     pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
     /// The statement is DROP TABLE.
     pub(crate) const DROP_TABLE: Self = Self(1 << 15);
-    /// The statement may fire a trigger that deletes rows. SQLite may then truncate a table without calling any hook,
-    /// so the deleted bytes cannot be counted.
-    pub(crate) const TRIGGER_DELETES: Self = Self(1 << 16);
     /// The statement is CREATE VIEW.
     pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
     /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
@@ -714,21 +705,6 @@ impl StatementFlags {
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
         self.0 & other.0 == other.0
-    }
-
-    /// Returns whether the statement is subject to the step budget.
-    ///
-    /// Statements on virtual tables are exempt, because modules run nested statements whose step counters start at
-    /// different values on each replica. Statements with [`Self::UNSPLITTABLE_DDL`], such as CREATE INDEX, are exempt
-    /// because users cannot split them into smaller writes.
-    pub(crate) fn has_step_budget(self) -> bool {
-        !self.has(Self::VIRTUAL) && !self.has(Self::UNSPLITTABLE_DDL)
-    }
-
-    /// Returns whether the statement is subject to the byte budget.
-    pub(crate) fn has_byte_budget(self) -> bool {
-        let is_excluded = self.has_any(Self::SCHEMA.union(Self::TRIGGER_DELETES).union(Self::UNSPLITTABLE_DDL));
-        self.has(Self::DML) && !is_excluded
     }
 
     pub(crate) const fn union(self, other: Self) -> Self {
@@ -775,14 +751,13 @@ impl WriterContext {
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             wal_frames: AtomicU32::new(0),
-            budget: WriteBudget::default(),
+            interrupt: Interrupt::default(),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
             changes: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),
             max_rowid_used: AtomicBool::new(false),
             dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
-            counts_bytes: AtomicBool::new(false),
             allows_application_tables: AtomicBool::new(false),
         }
     }
@@ -885,18 +860,14 @@ impl WriterContext {
         }
     }
 
-    /// Returns the entry's position in its random stream and its remaining step budget.
-    pub(crate) fn usage(&self) -> ResourceUsage {
-        ResourceUsage {
-            random_words: self.random.lock().get_word_pos(),
-            ticks_left: self.budget.ticks_left(),
-        }
+    /// Returns the number of words consumed from the entry's random stream.
+    pub(crate) fn random_position(&self) -> u128 {
+        self.random.lock().get_word_pos()
     }
 
-    /// Restores the usage saved by an earlier attempt to run the entry.
-    pub(crate) fn restore_usage(&self, usage: &ResourceUsage) {
-        self.random.lock().set_word_pos(usage.random_words);
-        self.budget.set_ticks_left(usage.ticks_left);
+    /// Resumes the random stream where an earlier attempt to run the entry left it.
+    pub(crate) fn set_random_position(&self, position: u128) {
+        self.random.lock().set_word_pos(position);
     }
 
     /// Fills `bytes` from the entry's random stream.

@@ -32,7 +32,7 @@ use command::request::{
     OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
     WriteReply, WriteRequest,
 };
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
+use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -41,7 +41,7 @@ use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::authorizer::EnabledSettings;
-use crate::write::engine::{Engine, ResourceUsage, StatementFlags};
+use crate::write::engine::{Engine, StatementFlags};
 use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
 use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
 use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
@@ -111,7 +111,8 @@ pub struct RetryState {
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
     counters: ChangeCounters,
-    usage: ResourceUsage,
+    /// Number of words consumed from the entry's random stream.
+    random_position: u128,
     settings: EnabledSettings,
 }
 
@@ -150,11 +151,6 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
-    /// Whether the byte budget and the time limit apply. False when loading a dump.
-    pub(crate) has_byte_and_time_limits: bool,
-    /// Set when a statement's WAL writes reach half of its byte limit. WAL size is only an estimate, so the entry must
-    /// then be retried with exact byte counting.
-    needs_byte_count: bool,
     /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
     /// the whole schema. See [`SqlLimits::schema_bytes_max`].
     pub(super) schema_bytes_left: u64,
@@ -244,8 +240,8 @@ pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
 pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
 impl<'a> EntryExecutor<'a> {
-    /// Prepares to execute `request`: seeds the random number generator, sets the write budget, and restores the
-    /// counters of the request's session, or else the counters left by the previous entry.
+    /// Prepares to execute `request`: seeds the random number generator, and restores the counters of the request's
+    /// session, or else the counters left by the previous entry.
     pub(crate) fn new(
         engine: Engine<'a>,
         state: &'a mut ReplicaState,
@@ -259,11 +255,6 @@ impl<'a> EntryExecutor<'a> {
         engine.context.max_rowid_used.store(false, Relaxed);
         let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
-        let steps = match request.steps_max {
-            0 => limits.steps_max,
-            steps => steps,
-        };
-        engine.context.budget.begin_write(steps, limits.stored_bytes_max);
         let counters = match request.session {
             Some(session) => ChangeCounters {
                 last_rowid: session.counters.last_insert_rowid,
@@ -289,8 +280,6 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
-            has_byte_and_time_limits: true,
-            needs_byte_count: false,
             schema_bytes_left: limits.schema_bytes_max,
             state,
         };
@@ -407,7 +396,7 @@ impl<'a> EntryExecutor<'a> {
         self.effect_hash.add_error(code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
-        self.engine.context.restore_usage(&unit_result.usage);
+        self.engine.context.set_random_position(unit_result.random_position);
         self.engine.apply_settings(unit_result.settings)
     }
 
@@ -437,7 +426,7 @@ impl<'a> EntryExecutor<'a> {
         RolledBackUnit {
             outcome: self.make_result(kind, started_at),
             counters: self.counters(),
-            usage: self.engine.context.usage(),
+            random_position: self.engine.context.random_position(),
             settings: self.engine.context.settings(),
         }
     }
@@ -493,9 +482,6 @@ impl<'a> EntryExecutor<'a> {
         self.reply_truncated = false;
         self.changed_rows = 0;
         let mut result = self.run_statements(text, &mut savepoint)?;
-        if self.needs_byte_count {
-            return Ok(UnitOutcome::NeedsSavepoints);
-        }
         if result.is_err() && self.engine.is_rolled_back() {
             return Ok(UnitOutcome::RolledBack(Box::new(
                 self.capture_rolled_back_unit(result, started_at),
@@ -583,14 +569,6 @@ impl<'a> EntryExecutor<'a> {
         output
     }
 
-    /// Starts counting a statement's VM steps. Statements in a dump have no time limit.
-    fn begin_statement(&self, flags: StatementFlags) {
-        self.engine.begin_statement(flags);
-        if !self.has_byte_and_time_limits {
-            self.engine.context.budget.interrupt.set_entry_us_max(0);
-        }
-    }
-
     /// Binds one statement and steps it to completion.
     pub(super) fn run_statement(
         &mut self,
@@ -618,17 +596,9 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        // A cached statement keeps its step count from earlier executions, and that count differs between replicas.
-        // Reset the count so that the step limit is deterministic (invariant D3).
+        // A cached statement keeps its step count from earlier executions.
         execution.reset_steps();
-        let budget = &self.engine.context.budget;
-        let has_byte_limit = self.has_byte_and_time_limits && flags.has_byte_budget();
-        self.begin_statement(flags);
-        match self.savepoint_policy {
-            _ if !has_byte_limit => {}
-            SavepointPolicy::AsNeeded => budget.watch_wal(),
-            SavepointPolicy::Always => connection::set_byte_counting(self.engine.connection(), context, true),
-        }
+        self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let step_result = loop {
             match execution.step() {
@@ -645,10 +615,6 @@ impl<'a> EntryExecutor<'a> {
             }
         };
         self.engine.end_statement();
-        self.needs_byte_count |= budget.stop_watching_wal();
-        if has_byte_limit && self.savepoint_policy == SavepointPolicy::Always {
-            connection::set_byte_counting(self.engine.connection(), context, false);
-        }
         let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
         let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
         self.reply_truncated |= columns_result.is_err();
@@ -683,23 +649,14 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Returns the outer error if `failure` is a node failure, such as a disk error (invariant D4). Otherwise returns
-    /// the statement's error, with a more specific message if the authorizer or a limit caused the failure.
+    /// the statement's error, with a more specific message if the authorizer caused the failure.
     pub(super) fn classify_failure(&mut self, mut failure: StatementFailure) -> Result<StatementOutcome, Error> {
         self.engine.check_node_failure(&failure.error)?;
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
             failure.error.message = reason.to_owned();
-        } else if matches!(failure.error.primary_code(), SQLITE_INTERRUPT | SQLITE_NOMEM)
-            && let Some(reason) = self.exceeded_limit()
-        {
-            failure.error.message = reason.to_owned();
         }
         Ok(Err(failure))
-    }
-
-    /// Returns an error message if the last statement exceeded its step, byte or large-value limit.
-    pub(super) fn exceeded_limit(&self) -> Option<&'static str> {
-        self.engine.context.budget.exceeded_limit(self.request.steps_max)
     }
 
     /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
@@ -723,9 +680,6 @@ impl<'a> EntryExecutor<'a> {
         in_savepoint: bool,
     ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
-        if let Some(reason) = self.exceeded_limit() {
-            return Ok(Some(SqlError::with_code(SQLITE_INTERRUPT, reason)));
-        }
         if context.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }

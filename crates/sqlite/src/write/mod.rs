@@ -6,10 +6,10 @@
 
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
-pub(crate) mod budget;
 pub(crate) mod changes;
 pub(crate) mod engine;
 pub(crate) mod execute;
+pub(crate) mod interrupt;
 pub(crate) mod script;
 mod statement;
 pub(crate) mod transaction;

@@ -1,6 +1,6 @@
 //! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
 //!
-//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write, with its own step budget.
+//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write.
 //!
 //! Virtual tables need special handling. SQLite's shell dumps an FTS5 table by enabling `PRAGMA writable_schema`,
 //! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
@@ -209,9 +209,6 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
-        // The byte budget does not apply, because the dump's size already bounds the data. The time limit, which makes
-        // the leader skip a slow entry, does not apply to dumps either.
-        executor.has_byte_and_time_limits = false;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
         (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
@@ -273,7 +270,10 @@ impl<'a> ScriptRun<'a> {
             return Err(invalid_row());
         }
         let mut execution = statement.begin();
-        if execution.step()? != StepStatus::Row {
+        self.engine.begin_statement();
+        let status = execution.step();
+        self.engine.end_statement();
+        if status? != StepStatus::Row {
             return Err(invalid_row());
         }
         match execution.row()? {

@@ -1,11 +1,21 @@
 //! Unit tests for the Raft module, including openraft's storage test suite.
 
+use std::sync::Arc;
+
+use command::entry::Command;
+use tokio::time::Instant;
+
+use crate::raft::proposal::Proposal;
+
 mod encoding;
 mod entry_cache;
 mod log_check;
 mod members;
 mod pipeline;
-mod reply_sender;
 mod settings;
 mod snapshot;
 mod suite;
+
+fn make_proposal(command: Command) -> Proposal {
+    Proposal::new(Arc::new(command), Instant::now())
+}

@@ -20,7 +20,7 @@ mod plain_sqlite;
 mod recovery;
 mod restarts;
 mod single_node;
-mod skip;
 mod support;
 mod transactions;
 mod upgrades;
+mod write_queue;

@@ -258,8 +258,6 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/reap", Permission::Snapshot),
     ("/quorlite/queries", Permission::LeaderOps),
     ("/quorlite/hash", Permission::Status),
-    ("/quorlite/skip", Permission::Load),
-    ("/quorlite/retry", Permission::Load),
     ("/quorlite/verify", Permission::Snapshot),
     ("/quorlite/resync", Permission::Load),
     ("/quorlite/settings", Permission::Load),
