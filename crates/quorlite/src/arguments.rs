@@ -210,7 +210,7 @@ fn undefined_flag_error(flag: &str) -> Error {
 
 /// Parses a non-negative duration in Go's syntax (e.g. `1m30s`), or a plain number of seconds. Returns `None` if `text`
 /// is neither.
-fn parse_duration(text: &str) -> Option<Duration> {
+pub fn parse_duration(text: &str) -> Option<Duration> {
     if let Ok(seconds) = text.parse::<f64>() {
         return Duration::try_from_secs_f64(seconds).ok();
     }

@@ -127,7 +127,7 @@ pub fn looks_like_query(text: &str) -> bool {
     split_statements(text).all(|statement| {
         matches!(
             classify(statement),
-            StatementKind::Query | StatementKind::Get(_) | StatementKind::Set(..)
+            StatementKind::Query | StatementKind::Get(_) | StatementKind::Set(..) | StatementKind::Timeout(_)
         )
     })
 }

@@ -509,6 +509,7 @@ impl Service {
         token: TransactionToken,
         statements: Vec<Statement>,
         kind: RequestKind,
+        db_timeout_us: u64,
     ) -> Result<Served<TransactionReply>, Error> {
         authorize_transaction(caller, token.required_permission())?;
         crate::sql::check_pragmas(&statements)?;
@@ -522,7 +523,7 @@ impl Service {
             statements,
             kind: kind.into(),
             describe: None,
-            db_timeout_us: 0,
+            db_timeout_us,
         };
         self.transact_on_owner(caller, statements).await
     }

@@ -31,6 +31,8 @@ pub enum StatementKind {
     Set(Setting, bool),
     /// `PRAGMA name` for a [`Setting`].
     Get(Setting),
+    /// `PRAGMA db_timeout=milliseconds`, or `PRAGMA db_timeout` without a value. SQLite does not have this PRAGMA.
+    Timeout(Option<u64>),
     /// SELECT, VALUES, EXPLAIN or a PRAGMA that reports something.
     Query,
     /// INSERT or REPLACE.
@@ -165,6 +167,10 @@ impl<'q> Pragma<'q> {
     }
 
     fn kind(&self) -> StatementKind {
+        if self.name == "db_timeout" {
+            let milliseconds = self.value.map(str::parse).transpose().ok().filter(|_| self.is_exact);
+            return milliseconds.map_or(StatementKind::Other, StatementKind::Timeout);
+        }
         // The argument of these PRAGMAs selects what to report, as in `table_info(t)`, and is not a value to store.
         let is_report = ["_info", "_xinfo", "_list", "_check"]
             .iter()
@@ -186,7 +192,7 @@ pub fn parse_bool(value: &str) -> bool {
 }
 
 /// Classifies `statement`. If the text contains several statements, the kind describes the first, but is never
-/// [`StatementKind::Control`], [`StatementKind::Set`] or [`StatementKind::Get`].
+/// [`StatementKind::Control`], [`StatementKind::Set`], [`StatementKind::Get`] or [`StatementKind::Timeout`].
 pub fn classify(statement: &str) -> StatementKind {
     let mut words = tokenize(statement);
     let mut verb = words.next().unwrap_or_default();

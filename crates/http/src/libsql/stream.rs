@@ -400,7 +400,9 @@ fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<us
                 return (rolls_back && is_rollback).then_some(offset + 2);
             }
             StatementKind::Query => offset += 1,
-            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Get(_) => return None,
+            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Get(_) | StatementKind::Timeout(_) => {
+                return None;
+            }
             // Only a read-only transaction makes SQLite reject a write.
             _ if *mode == BeginMode::ReadOnly => return None,
             _ => offset += 1,

@@ -856,3 +856,23 @@ async fn case_sensitive_like_applies_to_the_queries_of_its_stream_only() {
     assert_eq!(results[2]["rows"], json!([]), "{results:?}");
     assert_eq!(results[3]["rows"][0][0]["value"], "1");
 }
+
+#[tokio::test]
+async fn timeout_pragma_limits_the_statements_of_its_stream() {
+    let server = TestServer::start_leader().await;
+    let endless =
+        "INSERT INTO t WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i FROM n) SELECT i FROM n WHERE i = 0";
+    let steps = [
+        "CREATE TABLE t(a)",
+        "PRAGMA db_timeout=200",
+        endless,
+        "BEGIN",
+        endless,
+        "PRAGMA db_timeout",
+    ];
+    let results = execute_on_one_stream(&server, &steps).await;
+    for result in [&results[2], &results[4]] {
+        assert!(result["message"].as_str().unwrap().contains("timeout"), "{result}");
+    }
+    assert_eq!(results[5]["rows"][0][0]["value"], "200");
+}

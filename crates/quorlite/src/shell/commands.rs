@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::statement::{self, StatementBatch, query_rows};
@@ -69,6 +70,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".stepdown", arguments: "[NODEID]", help: "Transfer leadership, optionally to NODEID", run: transfer_leadership },
     DotCommand { name: ".sysdump", arguments: "FILE", help: "Write diagnostics from all nodes to FILE", run: write_sysdump },
     DotCommand { name: ".tables", arguments: "[PATTERN]", help: "List all tables, or the tables that match the LIKE pattern PATTERN (e.g. pet%)", run: list_tables },
+    DotCommand { name: ".timeout", arguments: "[DURATION]", help: "Show or set the execution time limit, e.g. 10m; 0 selects the default", run: configure_timeout },
     DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
     DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
 ];
@@ -705,6 +707,15 @@ fn configure_output(session: &mut Session, argument: &str) -> Result<(), ClientE
         return session.redirect_output(None);
     }
     session.redirect_output(Some(&parse_path(argument, "a file")?))
+}
+
+fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    if argument.is_empty() {
+        return session.print(&format!("{}s", session.settings.timeout.as_secs_f64()));
+    }
+    let invalid = || ClientError::Usage(format!("invalid duration '{argument}'. Use a value such as 90s or 10m"));
+    session.settings.timeout = parse_duration(argument).ok_or_else(invalid)?;
+    Ok(())
 }
 
 fn configure_timer(session: &mut Session, argument: &str) -> Result<(), ClientError> {

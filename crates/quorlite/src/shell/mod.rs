@@ -21,6 +21,7 @@ use std::io::{self, BufWriter, IsTerminal as _, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::rc::Rc;
+use std::time::Duration;
 
 use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
@@ -106,6 +107,7 @@ fn run_session(name: ProgramName, source: InputSource, options: Options) -> Resu
     }
     let mut session = Session::new(client, name, options.mode, is_interactive, source);
     session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
+    session.has_http_timeout = options.has_http_timeout;
     session.is_single_command = options.statements.len() == 1;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
@@ -191,7 +193,7 @@ pub const SHELL_FLAGS: &[CliFlag] = &[
         "http-timeout",
         Some('t'),
         Some("DURATION"),
-        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s)",
+        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s; none for a write)",
     ),
     flag(
         "execute",
@@ -222,6 +224,7 @@ struct Options {
     is_version: bool,
     /// Whether a script continues after an error (`--continue-on-error`).
     continues_on_error: bool,
+    has_http_timeout: bool,
     endpoints: Endpoints,
     client: client::ClientSettings,
     /// The output mode, if a flag sets one.
@@ -244,6 +247,7 @@ impl Options {
             is_help: arguments.is_set("help"),
             is_version: arguments.is_set("version"),
             continues_on_error: arguments.is_set("continue-on-error"),
+            has_http_timeout: arguments.value("http-timeout").is_some(),
             endpoints: parse_endpoints(&arguments, rqlite_host)?,
             client: parse_client_settings(&arguments)?,
             mode: parse_mode(&arguments)?,
@@ -295,6 +299,8 @@ pub struct ShellSettings {
     pub consistency: &'static str,
     /// Whether to show how long statements take.
     pub timer: bool,
+    /// The limit on the execution time of a request; zero selects the server's default.
+    pub timeout: Duration,
     /// Whether to show the rowid of the last inserted row after each write.
     pub changes: bool,
     /// Whether to show BLOBs as arrays of numbers.
@@ -339,6 +345,8 @@ pub struct Session {
     pub transaction: ShellTransaction,
     /// Whether the whole input is a single `-e` argument.
     is_single_command: bool,
+    /// Whether the user set `--http-timeout`. Otherwise, the shell waits for as long as the server lets a write run.
+    has_http_timeout: bool,
     /// Whether `.read` is running a file.
     pub is_reading_file: bool,
     /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
@@ -385,6 +393,7 @@ impl Session {
                 mode: mode.unwrap_or(default_mode),
                 consistency: "weak",
                 timer: false,
+                timeout: Duration::ZERO,
                 changes: false,
                 blobarray: false,
                 forcewrites: false,
@@ -393,6 +402,7 @@ impl Session {
             source,
             transaction: ShellTransaction::new(),
             is_single_command: false,
+            has_http_timeout: false,
             is_reading_file: false,
             is_read_only_user: false,
             last_sql: String::new(),

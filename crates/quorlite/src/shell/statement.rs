@@ -67,7 +67,7 @@ pub fn send_and_print(
     let client = Rc::clone(&session.client);
     let texts = batch.texts;
     let path = path_with_parameters(session, path, batch);
-    let mut request = OutgoingRequest::post(&path, make_json_body(texts)).with_timeout(batch.timeout);
+    let mut request = OutgoingRequest::post(&path, make_json_body(texts)).with_timeout(http_timeout(session, batch));
     if !batch.is_whole_session {
         request = request.in_session(&session.transaction.headers);
     }
@@ -128,6 +128,15 @@ pub fn send_and_print(
     }
 }
 
+/// Returns how long to wait for the response to `batch`. Giving up would cancel a write that is still allowed to run.
+fn http_timeout(session: &Session, batch: &StatementBatch<'_>) -> RequestTimeout {
+    let is_read = batch.texts.iter().all(|text| syntax::looks_like_query(text));
+    match session.has_http_timeout || is_read && session.settings.timeout.is_zero() {
+        true => batch.timeout,
+        false => RequestTimeout::None,
+    }
+}
+
 /// Returns `path` with the URL parameters that the session's settings and `batch` require.
 fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>) -> String {
     let mut path = format!("{path}?{}", session.query_parameters());
@@ -138,6 +147,9 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     }
     if batch.timeout == RequestTimeout::None {
         path.push_str("&timeout=10m");
+    }
+    if !session.settings.timeout.is_zero() {
+        path = format!("{path}&db_timeout={}us", session.settings.timeout.as_micros());
     }
     if session.settings.timer {
         path.push_str("&timings");

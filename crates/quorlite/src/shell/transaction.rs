@@ -591,7 +591,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     let Some((at, error)) = result.error else { return Ok(()) };
     let statement = texts.get(at).copied().unwrap_or_default();
     let hint = if error.starts_with("execute timeout") {
-        "; to run the script without a time limit, load it with .restore FILE"
+        "; raise the limit with a command such as .timeout 1h"
     } else {
         ""
     };

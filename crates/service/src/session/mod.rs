@@ -104,6 +104,9 @@ impl<'r> Session<'r> {
     ) -> Result<Served<SqlResponse>, Error> {
         // An empty string has no result. Remove such strings, so that results and strings have the same positions.
         sql.statements.retain(|statement| !statement.sql.is_empty());
+        if sql.db_timeout_us == 0 {
+            sql.db_timeout_us = self.state.db_timeout_ms.saturating_mul(1000);
+        }
         let failed_commit = self.state.failed_commit.take();
         let only = match sql.statements.as_slice() {
             [only] if only.condition.is_none() => sql::classify(&only.sql),
@@ -126,6 +129,11 @@ impl<'r> Session<'r> {
                 Ok(succeeded(0, None))
             }
             (StatementKind::Get(setting), None) if let Some(response) = self.report_setting(setting) => Ok(response),
+            (StatementKind::Timeout(milliseconds), _) if self.state.context.is_some() => {
+                self.state.db_timeout_ms = milliseconds.unwrap_or(self.state.db_timeout_ms);
+                let value = i64::try_from(self.state.db_timeout_ms).unwrap_or(i64::MAX);
+                Ok(single_value("db_timeout", value))
+            }
             (_, transaction) => {
                 let changes = match self.find_changes(&sql.statements) {
                     Ok(changes) => changes,
@@ -154,7 +162,7 @@ impl<'r> Session<'r> {
             return Err(Error::new(FailureKind::Unauthorized, text));
         }
         let first = sql::split_statements(text).next().unwrap_or_default();
-        if let StatementKind::Control(_) | StatementKind::Set(..) = sql::classify(first) {
+        if let StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) = sql::classify(first) {
             return Ok(StatementDescription {
                 is_readonly: true,
                 ..StatementDescription::default()
@@ -263,15 +271,7 @@ impl<'r> Session<'r> {
             .state
             .get(setting)
             .filter(|_| setting != Setting::CaseSensitiveLike)?;
-        let value = Some(Value::Integer(is_on.into()));
-        Some(single_result(OutcomeKind::Rows(ResultSet {
-            names: vec![setting.name().to_owned()],
-            types: vec![String::new()],
-            rows: vec![Row {
-                cells: vec![Cell { value }],
-            }],
-            error: None,
-        })))
+        Some(single_value(setting.name(), is_on.into()))
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
@@ -322,7 +322,10 @@ impl<'r> Session<'r> {
         };
         let settings_count = settings.len();
         let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();
-        let ran = self.service.transact(self.caller, token, statements, kind).await;
+        let ran = self
+            .service
+            .transact(self.caller, token, statements, kind, sql.db_timeout_us)
+            .await;
         let served = ran.inspect_err(|error| match error.kind() {
             FailureKind::TransactionCommitted => self.state.set_transaction(None),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
@@ -407,6 +410,19 @@ fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
 /// Returns the response to a statement that the session rejected.
 fn failed(message: &str) -> Served<SqlResponse> {
     single_result(OutcomeKind::Error(SqlError::new(message)))
+}
+
+/// Returns a response with one row and one column.
+fn single_value(column: &str, value: i64) -> Served<SqlResponse> {
+    let value = Some(Value::Integer(value));
+    single_result(OutcomeKind::Rows(ResultSet {
+        names: vec![column.to_owned()],
+        types: vec![String::new()],
+        rows: vec![Row {
+            cells: vec![Cell { value }],
+        }],
+        error: None,
+    }))
 }
 
 fn single_result(outcome: OutcomeKind) -> Served<SqlResponse> {

@@ -45,6 +45,9 @@ pub struct SessionState {
     /// not know, e.g. if the transaction was aborted through the log because that node was unreachable.
     #[prost(bool, tag = "6")]
     pub(super) is_aborted: bool,
+    /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
+    #[prost(uint64, tag = "7")]
+    pub(super) db_timeout_ms: u64,
 }
 
 impl SessionState {

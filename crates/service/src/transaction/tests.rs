@@ -50,7 +50,7 @@ impl Client {
         let statements = vec![Statement::new(sql)];
         let ran = self
             .service()
-            .transact(&self.caller, token, statements, RequestKind::Request);
+            .transact(&self.caller, token, statements, RequestKind::Request, 0);
         ran.await.map(|served| served.response.results[0].clone())
     }
 

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use rusqlite::Connection;
 
 use super::Control::{Begin, Commit, Release, Rollback, RollbackTo, Savepoint};
-use super::StatementKind::{Control, CreateTemp, Get, Insert, Other, Query, Set, UpdateOrDelete};
+use super::StatementKind::{Control, CreateTemp, Get, Insert, Other, Query, Set, Timeout, UpdateOrDelete};
 use super::{BeginMode, Pragma, RESERVED_KEYWORDS, Setting, classify};
 
 #[test]
@@ -31,6 +31,10 @@ fn statements_are_classified_by_their_main_verb() {
         ("PRAGMA foreign_keys=ON OFF", Other),
         ("PRAGMA foreign_keys=", Other),
         ("PRAGMA other.foreign_keys=ON", Other),
+        ("PRAGMA db_timeout = 5000;", Timeout(Some(5000))),
+        ("PRAGMA db_timeout", Timeout(None)),
+        ("PRAGMA db_timeout = -1", Other),
+        ("PRAGMA db_timeout = 1; DELETE FROM t", Other),
         ("PRAGMA journal_mode", Query),
         ("PRAGMA main.table_xinfo(\"t\")", Query),
         ("PRAGMA user_version=3", Other),

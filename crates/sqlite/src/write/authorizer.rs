@@ -387,6 +387,8 @@ enum PragmaForm {
 }
 
 const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
+const TIMEOUT_PRAGMA_MESSAGE: &str =
+    "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own in a session or a libSQL stream";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
 
@@ -470,6 +472,9 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
     }
     if name == "wal_checkpoint" {
         return PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE);
+    }
+    if name == "db_timeout" {
+        return PragmaDecision::Deny(TIMEOUT_PRAGMA_MESSAGE);
     }
     if form == PragmaForm::Table {
         return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
