@@ -676,7 +676,6 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
         "raft-apply-timeout",
         "cluster-connect-timeout",
         "db-read-age-max",
-        "db-write-timeout-max",
         "idempotency-age-max",
         "http-stall-timeout",
     ] {
