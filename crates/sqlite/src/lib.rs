@@ -8,6 +8,7 @@
 //!     │
 //!     ▼
 //!  open, extensions, limits                options, functions and limits of every connection
+//!  opened_tables                           the tables in a statement's bytecode, for the authorizers
 //!  system_tables, check, content_hash      internal tables, integrity checks, divergence detection
 //!  generations, wal, disk                  database files, fsync, disk failures
 //!  ffi                                     the only module with `unsafe`
@@ -34,6 +35,7 @@ pub mod fork;
 mod generations;
 pub mod limits;
 pub mod open;
+mod opened_tables;
 pub mod read;
 pub mod system_tables;
 pub mod transfer;

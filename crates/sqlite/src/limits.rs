@@ -124,6 +124,16 @@ pub(crate) fn table_allowed_on(name: &str) -> AllowedOn {
     }
 }
 
+/// Unregisters the virtual tables that are not allowed on `connection`, so that no statement can reach them. `role` is
+/// [`AllowedOn::Readers`] for a reader and [`AllowedOn::Both`] for a connection that writes.
+pub(crate) fn remove_forbidden_modules(connection: &Connection, role: AllowedOn) {
+    for (name, allowed) in RESTRICTED_TABLES {
+        if *allowed != role {
+            connection::remove_module(connection, name);
+        }
+    }
+}
+
 /// Returns whether the cost of the function `name` is linear in the size of its arguments.
 pub(crate) fn is_linear_function(name: &str) -> bool {
     LINEAR_FUNCTIONS

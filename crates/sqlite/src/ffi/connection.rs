@@ -290,6 +290,13 @@ pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), rowid) }
 }
 
+/// Unregisters the virtual table module `name`, if it exists.
+pub(crate) fn remove_module(connection: &Connection, name: &str) {
+    let name = CString::new(name).unwrap_or_default();
+    // SAFETY: the handle is alive and the name ends with NUL. Removing a module allocates nothing, so it cannot fail.
+    unsafe { ffi::sqlite3_create_module_v2(connection.handle(), name.as_ptr(), ptr::null(), ptr::null_mut(), None) };
+}
+
 /// Returns whether SQLite has opened the TEMP database, which it does for the first statement that uses it.
 pub(crate) fn has_temp_database(connection: &Connection) -> bool {
     // SAFETY: the handle is alive, and the returned name is not read.

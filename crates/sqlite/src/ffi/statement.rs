@@ -281,6 +281,31 @@ impl CachedStatement<'_> {
         unsafe { ffi::sqlite3_stmt_isexplain(self.pointer()) != 0 }
     }
 
+    /// Passes each instruction of the statement's bytecode to `on_instruction`, as a row of EXPLAIN. SQLite may compile
+    /// the statement again to do so. After an error, the statement must not be run.
+    pub(crate) fn for_each_instruction(&mut self, mut on_instruction: impl FnMut(&[CellRef<'_>])) -> Result<(), SqlError> {
+        // SAFETY: the statement is alive.
+        let mode = unsafe { ffi::sqlite3_stmt_isexplain(self.pointer()) };
+        let key = self.key.take();
+        self.set_explain_mode(1)?;
+        let mut execution = self.begin();
+        while execution.step()? == StepStatus::Row {
+            on_instruction(execution.row()?);
+        }
+        drop(execution);
+        self.set_explain_mode(mode)?;
+        self.key = key;
+        Ok(())
+    }
+
+    fn set_explain_mode(&mut self, mode: c_int) -> Result<(), SqlError> {
+        // SAFETY: the statement is alive, and it is reset because no execution borrows it.
+        match unsafe { ffi::sqlite3_stmt_explain(self.pointer(), mode) } {
+            ffi::SQLITE_OK => Ok(()),
+            code => Err(self.cached_connection.last_error(code)),
+        }
+    }
+
     /// Returns the value that was stored with [`Self::set_tag`], possibly during an earlier use of this cached
     /// statement. Returns `None` if no tag has been set.
     pub fn tag(&self) -> Option<u32> {

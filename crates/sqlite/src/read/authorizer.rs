@@ -14,12 +14,14 @@ use std::sync::{Arc, OnceLock};
 
 use command::rows::Columns;
 use parking_lot::Mutex;
+use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError};
+use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::limits::{self, AllowedOn};
+use crate::opened_tables::TableNames;
 use crate::system_tables;
 
 #[cfg(test)]
@@ -147,6 +149,8 @@ pub(crate) struct ReadAuthorizer {
     state: Mutex<AuthorizerState>,
     /// The tables and views that may be read. If this has not been set, reads are not restricted to a list of tables.
     tables: OnceLock<Arc<[String]>>,
+    /// The ordinary tables that statements may be forbidden to open, and the virtual tables in `tables`.
+    table_names: Mutex<TableNames>,
 }
 
 /// A prepared statement and what the authorizer observed about it.
@@ -157,6 +161,8 @@ pub(crate) struct AuthorizedStatement<'s, 'q> {
     pub(crate) tail: &'q str,
     /// Whether the statement is a PRAGMA for which SQLite reported no other action to the authorizer.
     pub(crate) is_pragma: bool,
+    /// Whether the statement runs `integrity_check` or `quick_check`.
+    pub(crate) checks_integrity: bool,
 }
 
 /// Why a statement could not be prepared.
@@ -175,6 +181,11 @@ struct AuthorizerState {
     is_internal: bool,
     denied: Option<DenyReason>,
     has_pragma: bool,
+    /// Set if the statement contains a query, and can therefore contain a join.
+    has_select: bool,
+    checks_integrity: bool,
+    /// The value that the statement assigns to `foreign_keys`.
+    foreign_keys: Option<bool>,
     /// Set if the statement has any action other than a PRAGMA.
     has_non_pragma_action: bool,
     /// Set if the statement reads one of the tables in which `quorlite run` stores application files.
@@ -275,16 +286,12 @@ impl ReadAuthorizer {
         let authorizer = Arc::new(Self {
             state: Mutex::default(),
             tables: OnceLock::new(),
+            table_names: Mutex::default(),
         });
+        limits::remove_forbidden_modules(connection, AllowedOn::Readers);
         let shared = Arc::clone(&authorizer);
         connection
-            .authorizer(Some(move |context: AuthContext<'_>| {
-                let mut state = shared.state.lock();
-                match shared.tables.get() {
-                    Some(tables) if !state.is_internal => state.authorize_restricted(tables, &context.action),
-                    Some(_) | None => state.authorize(&context.action),
-                }
-            }))
+            .authorizer(Some(move |context: AuthContext<'_>| shared.authorize(&context.action)))
             .map_err(Error::sqlite("install the read authorizer"))?;
         Ok(authorizer)
     }
@@ -315,20 +322,32 @@ impl ReadAuthorizer {
                 ..AuthorizerState::default()
             };
         }
-        let prepared = cached_connection.prepare(sql);
+        let prepared = cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
+            let has_select = self.state.lock().has_select;
+            if let Some(statement) = statement.as_mut().filter(|_| has_select) {
+                self.authorize_opened_tables(statement)?;
+            }
+            Ok((statement, tail))
+        });
         let state = self.state.lock();
         match prepared {
             Ok((mut statement, tail)) => {
-                if state.has_pragma || state.has_application_table {
+                if state.has_pragma || state.has_application_table || state.checks_integrity {
                     // Do not cache these statements, because a cached statement is not prepared or authorized again. A
                     // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached read of
                     // application tables could be run by a client that may not read them.
                     statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
                 }
+                // SQLite ignores this PRAGMA inside a transaction, and every read runs in one.
+                if let Some(is_on) = state.foreign_keys {
+                    let set = (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
+                    set.map_err(|error| PrepareError::Statement(to_sql_error(error)))?;
+                }
                 Ok(AuthorizedStatement {
                     statement,
                     tail,
                     is_pragma: state.has_pragma && !state.has_non_pragma_action,
+                    checks_integrity: state.checks_integrity,
                 })
             }
             Err(error) => Err(match &state.denied {
@@ -336,6 +355,44 @@ impl ReadAuthorizer {
                 Some(_) | None => PrepareError::Statement(error),
             }),
         }
+    }
+
+    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>) -> Result<(), SqlError> {
+        let table_names = self.table_names.lock();
+        let opened = table_names.opened_by(statement)?;
+        let unlisted = (opened.has_other_virtual_table && self.tables.get().is_some()).then_some("(virtual)");
+        for table_name in opened.names.into_iter().chain(unlisted) {
+            let read = AuthAction::Read {
+                table_name,
+                column_name: "",
+            };
+            if self.authorize(&read) != Authorization::Allow {
+                statement.exclude_from_cache();
+                return Err(SqlError::with_code(ffi::SQLITE_AUTH, "not authorized"));
+            }
+        }
+        Ok(())
+    }
+
+    fn authorize(&self, action: &AuthAction<'_>) -> Authorization {
+        let mut state = self.state.lock();
+        match self.tables.get() {
+            Some(tables) if !state.is_internal => state.authorize_restricted(tables, action),
+            Some(_) | None => state.authorize(action),
+        }
+    }
+
+    /// Looks up the tables to authorize in the current schema, and makes SQLite reload that schema if it is stale. Must
+    /// be called before [`Self::prepare`] whenever the schema or the table restriction has changed.
+    pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
+        let listed = self.tables.get();
+        let is_protected = |name: &str| {
+            listed.is_some() || system_tables::is_system_table(name) || system_tables::is_application_table(name)
+        };
+        let virtual_tables = listed.map_or(&[][..], |tables| tables);
+        *self.table_names.lock() = self.bypass(|| TableNames::load(cached_connection, is_protected, virtual_tables))?;
+        Ok(())
     }
 
     /// Calls `run` with authorization disabled, for internal statements.
@@ -353,17 +410,30 @@ impl ReadAuthorizer {
     }
 }
 
+/// Returns whether `action` runs an integrity check, as a PRAGMA or as a table-valued function.
+fn is_integrity_check(action: &AuthAction<'_>) -> bool {
+    let (name, checks) = match action {
+        AuthAction::Pragma { pragma_name, .. } => (pragma_name, ["integrity_check", "quick_check"]),
+        AuthAction::Read { table_name, .. } => (table_name, ["pragma_integrity_check", "pragma_quick_check"]),
+        _ => return false,
+    };
+    checks.iter().any(|check| name.eq_ignore_ascii_case(check))
+}
+
 impl AuthorizerState {
     fn authorize(&mut self, action: &AuthAction<'_>) -> Authorization {
         if self.is_internal {
             return Authorization::Allow;
         }
+        self.checks_integrity |= is_integrity_check(action);
         match action {
+            AuthAction::Select => self.has_select = true,
             AuthAction::Pragma {
                 pragma_name,
                 pragma_value,
             } => {
                 self.has_pragma = true;
+                self.foreign_keys = pragma_value.filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys")).map(sql::parse_bool);
                 return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {

@@ -14,7 +14,7 @@
 //! ```
 //!
 //! Invariants:
-//! * A statement's profile is discarded when SQLite recompiles the statement.
+//! * A statement's profile is discarded when the schema changes or SQLite recompiles the statement.
 //! * A statement is short only if each of its steps takes time linear in the size of the values that the step reads,
 //!   because the quantum can be checked only between steps.
 //! * An inline query never waits for a lock or a connection.
@@ -22,7 +22,7 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use command::request;
@@ -92,6 +92,8 @@ enum CostProfile {
 /// The cost profiles of SQL strings, shared by all readers of one database.
 pub(crate) struct StatementProfiles {
     profiles: Mutex<LruCache<CostProfile>>,
+    /// The version of the schema that the profiles were last used with.
+    schema_version: AtomicI32,
     /// Set when SQLite has reported a corrupt page.
     saw_corruption: AtomicBool,
 }
@@ -100,6 +102,7 @@ impl Default for StatementProfiles {
     fn default() -> Self {
         Self {
             profiles: Mutex::new(LruCache::new(PROFILES_MAX)),
+            schema_version: AtomicI32::new(0),
             saw_corruption: AtomicBool::new(false),
         }
     }
@@ -128,6 +131,19 @@ impl StatementProfiles {
     /// Returns whether [`Self::report_corruption`] has been called, and resets the flag.
     pub(crate) fn take_corruption_flag(&self) -> bool {
         self.saw_corruption.swap(false, Ordering::Relaxed)
+    }
+
+    /// Discards all profiles if they belong to another version of the schema.
+    pub(crate) fn set_schema_version(&self, version: i32) {
+        let mut profiles = self.profiles.lock();
+        if self.schema_version.swap(version, Ordering::Relaxed) != version {
+            profiles.clear();
+        }
+    }
+
+    /// Returns whether `sql` is known to be a short read.
+    pub(crate) fn is_short(&self, sql: &str) -> bool {
+        self.profile(sql) == Some(CostProfile::Short)
     }
 
     fn profile(&self, sql: &str) -> Option<CostProfile> {
@@ -197,7 +213,9 @@ impl Reader {
                 // The sink is full, the query has exceeded its step or time budget, or it would have had to wait for a
                 // lock.
                 Ok(_) | Err(Error::Interrupted) => {
-                    self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);
+                    if self.statement_profiles.is_short(&statement.sql) {
+                        self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);
+                    }
                     return Ok(InlineOutcome::Declined);
                 }
                 Err(error) => return Err(error),

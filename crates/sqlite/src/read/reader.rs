@@ -14,12 +14,14 @@
 //!
 //! Invariants:
 //!
-//! * The snapshot is taken at a statement's first step, so it includes every write that was applied before
+//! * The snapshot is taken before a SQL string is prepared, so it includes every write that was applied before
 //!   [`Reader::query`] was called (invariant D8).
+//! * A statement is prepared and authorized against the schema and statistics of the snapshot in which it runs.
 //! * A reader keeps no snapshot or lock between queries, except between inline queries (see [`SnapshotReuse`]).
 //! * A SQL error is passed to the sink as the statement's result. A disk or memory failure is additionally returned as
 //!   an [`Error`] (invariant D4), unless the node has only run out of a resource such as disk space.
 
+use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +40,7 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement,
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
 use crate::read::authorizer::{
-    self, AuthorizedStatement, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
+    self, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
 };
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
@@ -48,6 +50,8 @@ use crate::write::values::{Bindings, ReportedCount};
 pub(crate) mod tests {
     pub(crate) mod reader;
     mod snapshot_reuse;
+    mod stale_state;
+    mod table_permissions;
 }
 
 /// Prepared statement cache size for each reader. Enough for the statements that an application typically repeats.
@@ -83,6 +87,8 @@ pub struct Reader {
     /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
     open_snapshot: SnapshotReuse,
+    /// The version of the schema that the connection and its authorizer have loaded, if any.
+    schema_version: Cell<Option<i32>>,
     /// How long SQLite waits for a lock.
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
@@ -145,6 +151,7 @@ impl Reader {
             statement_profiles: Arc::default(),
             scheduler: None,
             open_snapshot: SnapshotReuse::default(),
+            schema_version: Cell::new(None),
             busy_timeout: READER_BUSY_TIMEOUT,
             age_max,
         })
@@ -188,8 +195,8 @@ impl Reader {
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
         if let Some(tables) = &options.tables {
-            // SQLite calls the authorizer only while preparing, so cached statements would bypass the restriction.
-            self.cached_connection.clear_cache();
+            // SQLite calls the authorizer only while preparing, so reload the schema to clear the statement cache.
+            self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
         }
         self.authorizer.allow_application_tables(options.application_tables);
@@ -209,7 +216,10 @@ impl Reader {
     /// Classifies `sql` against the current schema. A later write may change the classification.
     pub fn classify(&self, sql: &str) -> SqlClass {
         let memory_scope = MemoryScope::for_read();
-        let class = authorizer::classify(&self.cached_connection, &self.authorizer, sql);
+        let class = match self.begin_read() {
+            Ok(_transaction) => authorizer::classify(&self.cached_connection, &self.authorizer, sql),
+            Err(error) => SqlClass::Unprepared(error),
+        };
         self.cached_connection.reserve_retained_memory(&memory_scope);
         class
     }
@@ -217,7 +227,7 @@ impl Reader {
     /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
-        let described = authorizer::describe(&self.cached_connection, &self.authorizer, sql);
+        let described = (self.begin_read()).and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
         let described = described.map_err(|error| {
             limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
         });
@@ -345,6 +355,11 @@ impl Reader {
         sink: &mut dyn RowSink,
     ) -> Result<(), StopReason> {
         let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
+        let _transaction = self.begin_read()?;
+        // A schema change discards the cost profiles, so the statement may no longer be short.
+        if self.monitor.is_inline() && !self.statement_profiles.is_short(&statement.sql) {
+            return Err(StopReason::Interrupted(InterruptReason::StepQuantum));
+        }
         let (first, tail) = self.prepare_next(&statement.sql)?;
         let Some(first) = first else {
             return check_sink(sink.columns(&Columns::default()));
@@ -352,15 +367,26 @@ impl Reader {
         if tail.is_empty() || options.first_only {
             return self.stream_rows(first, &mut bindings, options, sink);
         }
-        let transaction = self
-            .connection()
-            .is_autocommit()
-            .then(|| ReadTransaction::begin(self))
-            .transpose()?;
         let last = self.run_all_but_last(first, tail, &mut bindings)?;
-        self.stream_rows(last, &mut bindings, options, sink)?;
-        drop(transaction);
-        Ok(())
+        self.stream_rows(last, &mut bindings, options, sink)
+    }
+
+    /// Takes a snapshot, unless one is already open, and brings the connection's schema up to date with it.
+    ///
+    /// SQLite itself notices a schema change only when it runs a statement. That is too late for PRAGMAs, EXPLAIN and
+    /// column descriptions, whose results are computed during preparation, and for the authorizer.
+    fn begin_read(&self) -> Result<Option<ReadTransaction<'_>>, SqlError> {
+        let transaction = (self.connection().is_autocommit()).then(|| ReadTransaction::begin(self));
+        let transaction = transaction.transpose()?;
+        let version = self.authorizer.bypass(|| self.cached_connection.schema_version())?;
+        if self.schema_version.get() != Some(version) {
+            self.schema_version.set(None);
+            self.cached_connection.clear_cache();
+            self.authorizer.load_schema(&self.cached_connection)?;
+            self.statement_profiles.set_schema_version(version);
+            self.schema_version.set(Some(version));
+        }
+        Ok(transaction)
     }
 
     /// Runs all statements except the last, and returns the last statement prepared but not yet run. Each statement is
@@ -384,8 +410,7 @@ impl Reader {
 
     /// Runs a statement and streams its rows to `sink`.
     ///
-    /// The sink always receives the columns first, even if binding or the first step fails. The columns are read after
-    /// the first step, because that step may detect a schema change.
+    /// The sink always receives the columns first, even if binding or the first step fails. 
     fn stream_rows(
         &self,
         mut ready: ReadyStatement<'_, '_>,
@@ -401,11 +426,6 @@ impl Reader {
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
-        if matches!(&step, Err(StopReason::Statement(error)) if error.primary_code() == ffi::SQLITE_ERROR) {
-            // The schema may have changed since the statement was cached. Prepare the statement again, so that it fails
-            // in the same way as an uncached statement would.
-            self.prepare_next(ready.text)?;
-        }
         check_sink(if options.qualify_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
@@ -437,17 +457,14 @@ impl Reader {
             return Ok((None, ""));
         }
         let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
-        let is_explain = |prepared: &AuthorizedStatement<'_, '_>| {
-            prepared.statement.as_ref().is_some_and(CachedStatement::is_explain)
-        };
-        if prepared.as_ref().is_ok_and(is_explain) {
+        if prepared.as_ref().is_ok_and(|prepared| prepared.checks_integrity) {
             drop(prepared);
-            // SQLite notices schema changes only when a statement runs, and EXPLAIN does not run its statement. Run a
-            // trivial query to reload the schema.
-            let reloaded = self
-                .authorizer
-                .bypass(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
-            reloaded.map_err(|error| StopReason::Statement(to_sql_error(error)))?;
+            // FTS5 would compare the table with the index structure that it cached during an earlier query, and report
+            // a false mismatch. Resetting the schema disconnects all virtual tables.
+            self.schema_version.set(None);
+            let reset = || self.connection().execute_batch("PRAGMA writable_schema=RESET");
+            self.authorizer.bypass(reset).map_err(to_sql_error)?;
+            self.begin_read()?;
             prepared = self.authorizer.prepare(&self.cached_connection, sql);
         }
         match prepared {
@@ -501,11 +518,9 @@ impl Reader {
 struct ReadTransaction<'r>(&'r Reader);
 
 impl<'r> ReadTransaction<'r> {
-    fn begin(reader: &'r Reader) -> Result<Self, StopReason> {
-        match reader.run_control(ControlStatement::Begin) {
-            Ok(()) => Ok(Self(reader)),
-            Err(error) => Err(StopReason::Rejected(SqlError::new(error.to_string()))),
-        }
+    fn begin(reader: &'r Reader) -> Result<Self, SqlError> {
+        let begin = || reader.cached_connection.run_control_statement(ControlStatement::Begin);
+        reader.authorizer.bypass(begin).map(|()| Self(reader))
     }
 }
 

@@ -46,6 +46,8 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
+/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
+pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
@@ -60,6 +62,16 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
             Authorization::Deny
         }
     }
+}
+
+/// Authorizes a read of `table` that was found in a statement's bytecode. Returns the reason if it is denied.
+pub(super) fn authorize_opened_table(context: &WriterContext, table: &str) -> Result<(), &'static str> {
+    let read = AuthAction::Read {
+        table_name: table,
+        column_name: "",
+    };
+    check_application_tables(context, &read, false)?;
+    authorize_read(context, table, "")
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
@@ -80,7 +92,8 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             table_name,
             column_name,
         } => authorize_read(context, table_name, column_name)?,
-        AuthAction::Select | AuthAction::Recursive => {}
+        AuthAction::Select => context.add_flags(StatementFlags::SELECT),
+        AuthAction::Recursive => {}
         AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
         AuthAction::Pragma {
             pragma_name,
@@ -488,18 +501,9 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, parse_bool(value)),
+            Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
-    }
-}
-
-/// Parses a boolean pragma argument like SQLite does.
-fn parse_bool(value: &str) -> bool {
-    let word = value.trim_matches(['\'', '"']).to_ascii_lowercase();
-    match word.parse::<i64>() {
-        Ok(number) => number != 0,
-        Err(_) => matches!(word.as_str(), "on" | "yes" | "true"),
     }
 }
 

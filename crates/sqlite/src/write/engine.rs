@@ -29,7 +29,8 @@ use crate::check::{self, CheckDepth};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
-use crate::write::authorizer::{EnabledSettings, Setting};
+use crate::opened_tables::TableNames;
+use crate::write::authorizer::{self, EnabledSettings, Setting};
 use crate::write::budget::WriteBudget;
 use crate::write::changes::RowChanges;
 use crate::{disk, limits, system_tables};
@@ -53,9 +54,8 @@ const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) 
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
 /// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
-const INTERNAL_PRAGMA_TABLES: [&str; 4] = [
+const INTERNAL_PRAGMA_TABLES: [&str; 3] = [
     "pragma_foreign_key_list",
-    "pragma_quick_check",
     "pragma_table_list",
     "pragma_table_xinfo",
 ];
@@ -81,7 +81,12 @@ impl<'a> Engine<'a> {
         sql: &'q str,
     ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
         self.context.begin_prepare();
-        let prepared = self.cached_connection.prepare(sql);
+        let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
+            if let Some(statement) = statement.as_mut().filter(|_| self.context.has_flags(StatementFlags::SELECT)) {
+                self.authorize_opened_tables(statement)?;
+            }
+            Ok((statement, tail))
+        });
         let flags = self.context.end_prepare();
         let (statement, tail) = prepared?;
         let Some(mut statement) = statement else {
@@ -111,6 +116,21 @@ impl<'a> Engine<'a> {
             }
         };
         Ok((Some(statement), flags, tail))
+    }
+
+    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>) -> Result<(), SqlError> {
+        let protected_tables = self.context.protected_tables.lock();
+        for table in protected_tables.opened_by(statement)?.names {
+            if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
+                statement.exclude_from_cache();
+                return Err(SqlError {
+                    is_prepare_error: true,
+                    ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Runs an internal statement that is not expected to fail.
@@ -327,6 +347,10 @@ impl<'a> Engine<'a> {
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.row_changes.invalidate_columns();
+        *self.context.protected_tables.lock() = self.with_internal("read the schema", |cached_connection| {
+            let is_protected = |name: &str| system_tables::is_system_table(name) || system_tables::is_application_table(name);
+            TableNames::load(cached_connection, is_protected, &authorizer::MODULE_PRAGMA_TABLES)
+        })?;
         let mut found = VirtualTables::default();
         self.with_internal("read the schema", |cached_connection| {
             system_tables::for_each_row(cached_connection, SELECT_VIRTUAL_TABLES, &[], |row| {
@@ -615,6 +639,8 @@ pub(crate) struct WriterContext {
     /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
     virtual_tables: Mutex<VirtualTables>,
+    /// The tables that user statements may be forbidden to open.
+    protected_tables: Mutex<TableNames>,
     /// Number of WAL frames after the last commit.
     pub(crate) wal_frames: AtomicU32,
     /// The resource budget of the current entry.
@@ -710,6 +736,8 @@ impl StatementFlags {
     pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
     /// The statement changes the TEMP schema instead of the main schema.
     pub(crate) const TEMP: Self = Self(1 << 22);
+    /// The statement or one of its triggers contains a query, and can therefore contain a join.
+    pub(crate) const SELECT: Self = Self(1 << 23);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
@@ -774,6 +802,7 @@ impl WriterContext {
             has_deferred_foreign_keys: AtomicBool::new(false),
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
+            protected_tables: Mutex::default(),
             wal_frames: AtomicU32::new(0),
             budget: WriteBudget::default(),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
@@ -802,8 +831,7 @@ impl WriterContext {
 
     /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
     pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
-        let is_internal_pragma = INTERNAL_PRAGMA_TABLES
-            .iter()
+        let is_internal_pragma = (INTERNAL_PRAGMA_TABLES.iter().chain(&authorizer::MODULE_PRAGMA_TABLES))
             .any(|table| name.eq_ignore_ascii_case(table));
         is_internal_pragma || system_tables::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
     }

@@ -37,6 +37,7 @@ use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::ffi::{functions, savepoints, vfs};
+use crate::limits::{self, AllowedOn};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
@@ -578,6 +579,7 @@ pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Write
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
     savepoints::install(connection, context)?;
+    limits::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {
