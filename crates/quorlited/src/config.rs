@@ -334,7 +334,6 @@ fn build_store_config(
     config.transactions.open_max = count_flag_value(parsed, "txn-max-open");
     config.transactions.write_lock_idle_max = duration::from_ns(parsed.duration_ns("txn-lock-idle-timeout"));
     config.transactions.write_lock_hold_max = duration::from_ns(parsed.duration_ns("txn-lock-timeout"));
-    config.transactions.write_wait_max = duration::from_ns(parsed.duration_ns("txn-write-wait"));
     config.vacuum_interval = duration::from_ns(parsed.duration_ns("auto-vacuum-int"));
     config.analyze_interval = duration::from_ns(parsed.duration_ns("auto-optimize-int"));
     config.compresses_databases = parsed.bool("compress-snap-transport");
@@ -693,7 +692,6 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
         "auto-optimize-int",
         "txn-lock-idle-timeout",
         "txn-lock-timeout",
-        "txn-write-wait",
     ] {
         reject_if(parsed.duration_ns(name) < 0, format!("-{name} must not be negative"))?;
     }

@@ -423,12 +423,10 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("txn-idle-timeout", Duration, "10m0s", "abort an interactive transaction that receives no request for this long"),
     supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; additional transactions are rejected with \
          status 503"),
-    supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other transactions are \
+    supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),
-    supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other transactions are \
+    supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),
-    supported_flag("txn-write-wait", Duration, "1s", "maximum time that a write outside a transaction waits for an interactive transaction to release the write \
-         lock; the write then proceeds without the lock"),
     supported_flag("db-max-ro-conns", Int, "256", "maximum number of concurrent read-only SQLite connections; 0 means unlimited"),
     supported_flag("auto-vacuum-int", Duration, "0s", "interval at which the leader runs VACUUM on all nodes; 0 disables automatic VACUUM"),
     supported_flag("auto-optimize-int", Duration, "0s", "interval at which the leader runs ANALYZE on all nodes; 0 disables automatic ANALYZE"),

@@ -5,10 +5,11 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use chacha20::ChaCha20Rng;
+use chacha20::rand_core::{Rng, SeedableRng};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use store::environment::crash_guard::CrashGuard;
@@ -48,38 +49,24 @@ pub fn detect_machine() -> HostMachine {
     }
 }
 
-/// The constant that [`SplitMix64`] adds to its state at each step.
-const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
-
-/// A pseudorandom number generator seeded by the operating system. It is fast enough to call for every write, but is
-/// not cryptographically secure.
+/// A cryptographically secure random number generator: ChaCha20 with a key from the operating system.
 ///
-/// Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators" (SplitMix64).
-#[derive(Debug)]
-pub struct SplitMix64 {
-    state: AtomicU64,
-}
+/// Clients see some of its output, e.g. in transaction tokens and through `random()`, and must not be able to predict
+/// the rest.
+pub struct SecureRandom(Mutex<ChaCha20Rng>);
 
-impl SplitMix64 {
-    /// Creates a generator with a seed from `/dev/urandom`.
+impl SecureRandom {
+    /// Creates a generator with a key from `/dev/urandom`.
     pub fn from_system() -> io::Result<Self> {
-        let mut seed = [0; 8];
-        File::open("/dev/urandom")?.read_exact(&mut seed)?;
-        Ok(Self {
-            state: AtomicU64::new(u64::from_le_bytes(seed)),
-        })
+        let mut key = [0; 32];
+        File::open("/dev/urandom")?.read_exact(&mut key)?;
+        Ok(Self(Mutex::new(ChaCha20Rng::from_seed(key))))
     }
 }
 
-impl Random for SplitMix64 {
+impl Random for SecureRandom {
     fn next(&self) -> u64 {
-        let state = self
-            .state
-            .fetch_add(GOLDEN_GAMMA, Ordering::Relaxed)
-            .wrapping_add(GOLDEN_GAMMA);
-        let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
     }
 }
 

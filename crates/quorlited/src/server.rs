@@ -51,7 +51,7 @@ use crate::commands::recover;
 use crate::config::{BackupConfigPaths, Config, HttpConfig, ShutdownConfig};
 use crate::extensions;
 use crate::process::{
-    self, FileDescriptorBudget, SIGTERM, ServiceState, ShutdownSignals, SplitMix64, WallClock, detect_machine,
+    self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_machine,
     memory_limit_bytes, raise_open_file_limit,
 };
 
@@ -166,7 +166,7 @@ pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
     let (http_shutdown, stop) = server::shutdown_channel();
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
-    let random = Arc::new(SplitMix64::from_system().map_err(map_system_error("read a random seed"))?);
+    let random = Arc::new(SecureRandom::from_system().map_err(map_system_error("read a random seed"))?);
     let transport = TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
         .with_cluster(cluster_id)
         .with_tls(listeners.connector);
@@ -482,7 +482,7 @@ async fn serve_inter_node(listener: net::PeerListener, node: Node, server: PeerS
 fn build_environment(
     config: &Config,
     transport: TcpTransport,
-    random: &Arc<SplitMix64>,
+    random: &Arc<SecureRandom>,
     crash_guard: &Arc<CrashGuard>,
 ) -> Result<Environment, ServerError> {
     Ok(Environment {
@@ -601,7 +601,7 @@ struct JoinContext {
     node: Node,
     client: PeerClient,
     service: Service,
-    random: Arc<SplitMix64>,
+    random: Arc<SecureRandom>,
     secret: SecretFile,
 }
 

@@ -17,6 +17,7 @@
 //!
 //! * A statement never runs outside the transaction that its token identifies. If that transaction has ended, the
 //!   statement fails.
+//! * Only the user who began a transaction can use its token.
 //! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
 //!   for as long as the cluster stores that key (invariant D9).
 
@@ -38,6 +39,7 @@ use store::error::WriteOutcome;
 use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};
 use tokio::time::Instant;
 use tracing::debug;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::error::{Error, FailureKind};
 use crate::operation::{Operation, OperationResponse};
@@ -56,17 +58,17 @@ const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for determining the outcome of a COMMIT by appending an abort entry to the log.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Identifies a transaction. The client sends the token with each request. Any client that has the token and the
-/// required permission can use the transaction, so the token contains an unguessable random ID.
+/// Identifies a transaction. The client sends the token with each request. Several clients can connect as the same
+/// user, so the token contains an unguessable ID with 95 random bits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct TransactionToken {
     /// The node that owns the transaction.
     #[prost(fixed64, tag = "1")]
     pub node: u64,
-    /// The high 64 bits of the random ID.
+    /// The high 64 bits of the ID, which are random.
     #[prost(fixed64, tag = "2")]
     high: u64,
-    /// The low 64 bits of the random ID. The lowest bit is set if the transaction is read-only.
+    /// The low 64 bits of the ID: the [`user_tag`], 31 random bits, and a bit that is set if the transaction is read-only.
     #[prost(fixed64, tag = "3")]
     low: u64,
     /// A log index that precedes the transaction's COMMIT. The outcome of the COMMIT can be determined only as long as
@@ -482,7 +484,7 @@ impl Service {
         statements: Vec<Statement>,
         kind: RequestKind,
     ) -> Result<Served<TransactionReply>, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         crate::sql::check_pragmas(&statements)?;
         crate::sql::check_no_row_conditions(
             &statements,
@@ -506,7 +508,7 @@ impl Service {
     /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
     /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         let end = EndTransaction { token, is_commit: true };
         // Give the node that owns the transaction only half of the timeout. If it does not respond, the other half
         // remains for determining the outcome with `resolve_outcome`.
@@ -534,7 +536,7 @@ impl Service {
     /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
     /// its outcome cannot be determined yet.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         let end = EndTransaction {
             token,
             is_commit: false,
@@ -635,11 +637,14 @@ impl Service {
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
+        // `generate_load_id` is used here only as a source of random numbers.
+        let (high, low) = (node.generate_load_id(), node.generate_load_id());
         let token = TransactionToken {
             node: node.peer().id.0,
-            // `generate_load_id` is used here only as a source of random numbers.
-            high: node.generate_load_id(),
-            low: node.generate_load_id() << 1 | u64::from(begin.mode() == SessionMode::Read),
+            high,
+            low: user_tag(caller, high) << 32
+                | (low << 1 & u64::from(u32::MAX))
+                | u64::from(begin.mode() == SessionMode::Read),
             since_index: node.applied(),
         };
         if self.0.sessions.insert(token.id(), transaction) {
@@ -814,6 +819,22 @@ fn authorize_transaction(caller: &Caller, permission: Permission) -> Result<(), 
         return Err(Error::new(FailureKind::Unauthorized, text));
     }
     Ok(())
+}
+
+/// Checks that `caller` began the transaction of `token`, and still has the permission that it requires.
+fn authorize_token(caller: &Caller, token: TransactionToken) -> Result<(), Error> {
+    authorize_transaction(caller, token.required_permission())?;
+    if token.low >> 32 != user_tag(caller, token.high) {
+        let text = "the transaction token is invalid or belongs to another user";
+        return Err(Error::new(FailureKind::Unauthorized, text));
+    }
+    Ok(())
+}
+
+/// Returns the 32 bits of a transaction ID that identify its user. Any node can check them, even after the owner has
+/// forgotten the transaction. They need no signature, because an ID with other bits identifies another transaction.
+fn user_tag(caller: &Caller, salt: u64) -> u64 {
+    xxh3_64_with_seed(caller.identity.name().unwrap_or_default().as_bytes(), salt) >> 32
 }
 
 /// Returns whether the error guarantees that the transaction had no effect.

@@ -145,12 +145,10 @@ pub struct TransactionLimits {
     /// Whether interactive transactions take the write lock, which lets only one transaction write at a time. Disabling
     /// the lock makes conflicts at COMMIT more frequent, but does not affect correctness.
     pub uses_write_lock: bool,
-    /// How long the holder of the write lock may be idle while another transaction is waiting for the lock.
+    /// How long the holder of the write lock may be idle while another writer is waiting for the lock.
     pub write_lock_idle_max: Duration,
-    /// How long a transaction may hold the write lock while another transaction is waiting for it.
+    /// How long a transaction may hold the write lock while another writer is waiting for it.
     pub write_lock_hold_max: Duration,
-    /// Maximum time that a write outside an interactive transaction waits for the write lock to be released.
-    pub write_wait_max: Duration,
 }
 
 impl Default for TransactionLimits {
@@ -160,7 +158,6 @@ impl Default for TransactionLimits {
             uses_write_lock: true,
             write_lock_idle_max: Duration::from_secs(5),
             write_lock_hold_max: Duration::from_secs(30),
-            write_wait_max: Duration::from_secs(1),
         }
     }
 }

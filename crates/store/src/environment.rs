@@ -92,6 +92,7 @@ pub trait Clock: Send + Sync + 'static {
 }
 
 /// A source of random numbers, e.g. for node identities and for the seed of SQL's `random()` in each write.
+/// The server's source must be cryptographically secure, because transaction tokens come from it too.
 pub trait Random: Send + Sync + 'static {
     /// Returns a uniformly distributed random number.
     fn next(&self) -> u64;

@@ -27,7 +27,7 @@ use store::error::error_chain;
 use store::node::archive::RecoveryTarget;
 
 use crate::extensions;
-use crate::process::{SplitMix64, WallClock};
+use crate::process::{SecureRandom, WallClock};
 
 #[cfg(test)]
 mod tests;
@@ -312,7 +312,7 @@ async fn restore_to_staging(
         )),
         disk: open_log_disk(&node_dir).map_err(|error| anyhow::anyhow!(error_chain(&error)))?,
         clock: Arc::new(WallClock),
-        random: Arc::new(SplitMix64::from_system()?),
+        random: Arc::new(SecureRandom::from_system()?),
         runner: Runner::Threads,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),

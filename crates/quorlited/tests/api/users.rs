@@ -454,3 +454,30 @@ pub fn run_subcommand(arg: &str, input: &str) -> String {
     assert!(output.status.success());
     String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
 }
+
+#[tokio::test]
+async fn transaction_token_is_bound_to_its_user() {
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", USERS_JSON, &[]).await;
+    let begun = post_as_user(&server, "robo:hunter3", "/db/transaction", "{}")
+        .await
+        .json();
+    let token = begun["transaction"].as_str().unwrap();
+    for (user, target, status) in [
+        ("ada:s3cret", "/db/execute", 401),
+        ("ada:s3cret", "/db/transaction/commit", 401),
+        ("ada:s3cret", "/db/transaction/rollback", 401),
+        ("robo:hunter3", "/db/execute", 200),
+        ("robo:hunter3", "/db/transaction/commit", 200),
+        ("ada:s3cret", "/db/transaction/commit", 401),
+    ] {
+        let authorization = format!("Basic {}", STANDARD.encode(user));
+        let headers = [
+            ("authorization", authorization.as_str()),
+            ("x-quorlite-transaction", token),
+        ];
+        let body = if target == "/db/execute" { CREATE_TABLE } else { "{}" };
+        let response = server.send(Method::POST, target, &headers, body).await;
+        assert_eq!(response.status, status, "{user} {target}: {}", response.body);
+    }
+}

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::write_lock::WriteLockGuard;
+use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::raft::proposal::Proposal;
 use crate::shape::{FingerprintSet, WriteFingerprint};
 
@@ -89,7 +89,8 @@ impl Node {
         let write_lock = &self.inner.write_lock;
         let _permit = match write_lock.try_acquire_permit() {
             None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
-                Some(Box::pin(write_lock.acquire_permit()).await)
+                let permit = Box::pin(write_lock.acquire_permit(deadline)).await;
+                Some(permit.ok_or(LOCK_TIMEOUT_ERROR)?)
             }
             permit => permit,
         };

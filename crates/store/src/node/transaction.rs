@@ -35,7 +35,7 @@ use crate::apply::transaction::ABORTED_CODE;
 use crate::database::run_low_priority;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
-use crate::node::write_lock::WriteLockGuard;
+use crate::node::write_lock::{RunningRequest, WriteLockGuard};
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
 
@@ -91,6 +91,7 @@ pub struct InteractiveTransaction {
     /// Whether foreign keys are enforced. `None` uses the cluster setting.
     foreign_keys: Option<bool>,
     lock_guard: Option<WriteLockGuard>,
+    write_lock_timeout: Duration,
     phase: Phase,
 }
 
@@ -147,6 +148,7 @@ impl Node {
                 counters,
                 foreign_keys: None,
                 lock_guard: None,
+                write_lock_timeout: Duration::ZERO,
                 phase: Phase::NotStarted,
             };
             if mode == TransactionMode::Write {
@@ -231,6 +233,12 @@ impl InteractiveTransaction {
         self.foreign_keys = Some(enabled);
     }
 
+    /// Raises the total time for which the transaction keeps the write lock while other writers wait, e.g. for a long
+    /// migration. A value below the node's own limit has no effect.
+    pub fn set_write_lock_timeout(&mut self, timeout: Duration) {
+        self.write_lock_timeout = timeout;
+    }
+
     /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
     /// Dropping the returned future before it completes aborts the transaction.
@@ -248,13 +256,15 @@ impl InteractiveTransaction {
     ) -> BoxFuture<'_, Result<Vec<StatementResult>, Error>> {
         Box::pin(async move {
             self.node.check_quarantine()?;
-            self.lock_guard
-                .iter()
-                .for_each(|lock_guard| lock_guard.set_running(true));
-            let executed = self.run_all(statements, kind, Instant::now() + timeout).await;
-            self.lock_guard
-                .iter()
-                .for_each(|lock_guard| lock_guard.set_running(false));
+            let deadline = Instant::now() + timeout;
+            let mut _running = self.begin_request();
+            // A transaction loses the lock quickly if it runs no statement after BEGIN.
+            if matches!(self.phase, Phase::NotStarted) && self.lock_guard.as_ref().is_some_and(|guard| !guard.is_held())
+            {
+                self.acquire_write_lock(deadline).await?;
+                _running = self.begin_request();
+            }
+            let executed = self.run_all(statements, kind, deadline).await;
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;
             }
@@ -297,11 +307,8 @@ impl InteractiveTransaction {
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
         if self.mode == TransactionMode::Deferred && state.has_written && !state.has_rolled_back {
-            if let Err(error) = self.acquire_write_lock(deadline).await {
-                self.end_with_reason(LOCK_TIMEOUT_REASON);
-                return Err(error);
-            }
-            if self.lock_guard.is_some() {
+            self.acquire_write_lock(deadline).await?;
+            if let Some(_running) = self.begin_request() {
                 (state, results) = self.rebase(state, results, sent_count, deadline).await?;
             }
         }
@@ -313,14 +320,22 @@ impl InteractiveTransaction {
         Ok(results)
     }
 
-    /// Acquires the write lock, at most once per transaction. Returns successfully without the lock if the lock is
-    /// disabled or this node is no longer the leader.
+    /// Suspends the idle timeout of the write lock, if this transaction has acquired it.
+    fn begin_request(&self) -> Option<RunningRequest> {
+        Some(self.lock_guard.as_ref()?.begin_request(self.write_lock_timeout))
+    }
+
+    /// Acquires the write lock, or ends the transaction at `deadline`. Returns successfully without the lock if the
+    /// lock is disabled or this node is no longer the leader.
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
         if inner.config.transactions.uses_write_lock && self.node.is_active_leader() {
-            let lock_guard = inner.write_lock.acquire(deadline).await;
-            self.lock_guard = Some(lock_guard.ok_or(Error::TransactionBusy)?);
+            self.lock_guard = inner.write_lock.acquire(deadline).await;
+            if self.lock_guard.is_none() {
+                self.end_with_reason(LOCK_TIMEOUT_REASON);
+                return Err(Error::TransactionBusy);
+            }
         }
         Ok(())
     }
@@ -451,6 +466,7 @@ impl InteractiveTransaction {
             };
             entry.key = Some(key);
             let proposal = self.node.make_commit_proposal(entry);
+            let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
             let committed = self
                 .node

@@ -1,48 +1,56 @@
 //! The write lock, which lets one interactive transaction write at a time and delays ordinary writes until it ends.
-//! Ordinary writes, i.e. writes outside an interactive transaction, wait at a *gate* that closes when the lock is
-//! granted.
+//! Ordinary writes, i.e. writes outside an interactive transaction, share a *gate* that the lock holder closes.
 //!
 //! ```text
-//!  BEGIN IMMEDIATE ──► queue ──► lock ──► drain in-flight writes ──► fork, statements, COMMIT ──► unlock
-//!  ordinary writes ──────────────► gate ───────────────────────────────────────────────────────► log
-//!                                   └ closed while the lock is held; a write waits at most one second
+//!  BEGIN IMMEDIATE ──► queue ──► close the gate, drain in-flight writes ──► fork, statements, COMMIT ──► unlock
+//!  ordinary writes ────────────► gate ─────────────────────────────────────────────────────────────────► log
 //! ```
 //!
-//! The lock exists only on the leader and is advisory. It makes conflicts rare, but a transaction commits only if its
-//! statements return the same results when they are replayed from the log. For example, if a transaction idles until
-//! the gate opens, an ordinary write may change a row that the transaction has read. Its COMMIT then fails with a
-//! conflict, which is the worst that losing the lock can cause.
+//! As in SQLite, the holder wins: other writers wait until it ends or until they time out. Unlike in SQLite, a client
+//! can disappear without ending its transaction, so a waiting writer revokes the lock once it has expired:
 //!
-//! Invariants:
+//! | The holder | Expires after |
+//! | --- | --- |
+//! | has not run a statement | [`UNUSED_LOCK_MAX`] |
+//! | is between two requests | [`TransactionLimits::write_lock_idle_max`] |
+//! | is in any state | [`TransactionLimits::write_lock_hold_max`] in total, unless the holder has raised that limit |
 //!
-//! * No write waits at the gate for longer than [`TransactionLimits::write_wait_max`], and waiting writes proceed
-//!   before the lock is granted again.
-//! * If another transaction is waiting, the lock is eventually revoked, whatever its holder does.
+//! The lock exists only on the leader, and is not needed for correctness: a transaction commits only if its statements
+//! return the same results when they are replayed from the log. A conflict at COMMIT is the worst that losing the lock
+//! can cause.
+//!
+//! Invariant: writes that are waiting at the gate proceed before the lock is granted again.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::sync::{self, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+use tokio::time::{Instant, timeout_at};
 
 use crate::config::TransactionLimits;
+use crate::error::Error;
 
 #[cfg(test)]
 mod tests;
 
-/// How often a waiting transaction rechecks the lock while the lock is passing between two holders, and therefore has
-/// no expiry time.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a transaction that has not run a statement keeps the lock while others wait. It is short so that abandoned
+/// BEGINs do not add up. Such a transaction has no snapshot yet, so it can reacquire the lock without a conflict.
+const UNUSED_LOCK_MAX: Duration = Duration::from_millis(250);
+
+/// The error for an ordinary write that timed out at the gate. The write was not appended, so it can be retried.
+pub(crate) const LOCK_TIMEOUT_ERROR: Error =
+    Error::Overloaded("database is locked: a transaction holds the write lock; try again");
 
 /// The write lock for this node's transactions, and the gate for its ordinary writes.
 pub(crate) struct WriteLock {
     limits: TransactionLimits,
-    /// FIFO queue of transactions waiting for the lock.
-    queue: Arc<Semaphore>,
+    /// FIFO queue of transactions. Only the first one waits for the gate, so an ordinary write never waits behind more
+    /// than one transaction.
+    queue: Arc<sync::Mutex<()>>,
+    gate: Arc<RwLock<()>>,
     state: Mutex<State>,
-    /// Notified when the last in-flight write completes.
-    drained: Notify,
 }
 
 #[derive(Default)]
@@ -50,21 +58,18 @@ struct State {
     holder: Option<Holder>,
     /// Number of times the lock has been granted. Used as the grant ID.
     grants: u64,
-    /// Whether the gate is closed to ordinary writes.
-    is_gate_closed: bool,
-    /// Writes waiting at the gate.
-    waiting: Vec<oneshot::Sender<WritePermit>>,
-    /// Number of writes that have passed the gate and not yet completed.
-    in_flight: usize,
 }
 
-/// The transaction that holds the lock.
+/// The transaction that holds the lock. Dropping it releases the lock.
 struct Holder {
     grant_id: u64,
     since: Instant,
-    /// When the holder's last request finished, or `None` while a request is running.
-    idle_since: Option<Instant>,
-    _queue_permit: OwnedSemaphorePermit,
+    hold_max: Duration,
+    /// When the holder will have been idle for too long, or `None` while one of its requests is running.
+    idle_deadline: Option<Instant>,
+    // Declared before `_queue_position`, so that waiting writes pass the gate before the next transaction closes it.
+    _closed_gate: OwnedRwLockWriteGuard<()>,
+    _queue_position: OwnedMutexGuard<()>,
 }
 
 /// Releases the write lock when dropped. The lock may be revoked earlier.
@@ -73,172 +78,128 @@ pub(crate) struct WriteLockGuard {
     grant_id: u64,
 }
 
+/// Suspends the lock's idle timeout until dropped.
+pub(crate) struct RunningRequest {
+    lock: Arc<WriteLock>,
+    grant_id: u64,
+}
+
 /// Allows an ordinary write to be proposed. Held until the write completes.
-pub(crate) struct WritePermit(Arc<WriteLock>);
+pub(crate) type WritePermit = OwnedRwLockReadGuard<()>;
 
 impl WriteLock {
     pub(crate) fn new(limits: TransactionLimits) -> Arc<Self> {
         Arc::new(Self {
             limits,
-            queue: Arc::new(Semaphore::new(1)),
+            queue: Arc::default(),
+            gate: Arc::default(),
             state: Mutex::default(),
-            drained: Notify::new(),
         })
     }
 
     /// Returns a write permit if the gate is open.
-    pub(crate) fn try_acquire_permit(self: &Arc<Self>) -> Option<WritePermit> {
-        let mut state = self.state.lock();
-        (!state.is_gate_closed).then(|| self.issue_permit(&mut state))
+    pub(crate) fn try_acquire_permit(&self) -> Option<WritePermit> {
+        self.gate.clone().try_read_owned().ok()
     }
 
-    /// Waits for the gate to open and returns a write permit. If the gate is still closed after
-    /// [`TransactionLimits::write_wait_max`], opens the gate for all writes.
-    pub(crate) async fn acquire_permit(self: &Arc<Self>) -> WritePermit {
-        let receiver = {
-            let mut state = self.state.lock();
-            if !state.is_gate_closed {
-                return self.issue_permit(&mut state);
-            }
-            let (sender, receiver) = oneshot::channel();
-            state.waiting.push(sender);
-            receiver
-        };
-        if let Ok(Ok(permit)) = timeout(self.limits.write_wait_max, receiver).await {
-            return permit;
-        }
-        self.open_gate();
-        self.issue_permit(&mut self.state.lock())
+    /// Waits for the gate to open and returns a write permit, or `None` if the gate is still closed at `deadline`.
+    pub(crate) async fn acquire_permit(&self, deadline: Instant) -> Option<WritePermit> {
+        self.wait_and_revoke(self.gate.clone().read_owned(), deadline).await
     }
 
-    fn issue_permit(self: &Arc<Self>, state: &mut State) -> WritePermit {
-        state.in_flight += 1;
-        WritePermit(self.clone())
-    }
-
-    /// Acquires the lock in FIFO order, then waits a limited time for in-flight writes to be applied. Returns `None` if
-    /// the lock is not granted before `deadline`.
+    /// Acquires the lock in FIFO order, after all in-flight writes have been applied. Returns `None` if the lock is not
+    /// granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {
-        // Keep one future across iterations, so that this transaction keeps its position in the queue. Locks expire
-        // lazily: a waiter wakes up at the expiry time and revokes the lock.
-        let mut queue_permit = Box::pin(self.queue.clone().acquire_owned());
-        let queue_permit = loop {
-            let until = self.expires_at().min(deadline);
-            tokio::select! {
-                biased;
-                queue_permit = &mut queue_permit => break queue_permit.ok()?,
-                () = sleep_until(until) => {
-                    if Instant::now() >= deadline {
-                        return None;
-                    }
-                    self.revoke_if_expired();
-                }
-            }
-        };
-        let guard = self.grant(queue_permit);
-        let drain_deadline = deadline.min(Instant::now() + self.limits.write_wait_max);
-        while self.state.lock().in_flight > 0 {
-            if timeout_at(drain_deadline, self.drained.notified()).await.is_err() {
-                break;
-            }
-        }
-        Some(guard)
-    }
-
-    fn grant(self: &Arc<Self>, queue_permit: OwnedSemaphorePermit) -> WriteLockGuard {
-        let mut state = self.state.lock();
+        let queue_position = self.wait_and_revoke(self.queue.clone().lock_owned(), deadline).await?;
+        let closed_gate = timeout_at(deadline, self.gate.clone().write_owned()).await.ok()?;
+        let (mut state, now) = (self.state.lock(), Instant::now());
         state.grants += 1;
-        state.is_gate_closed = true;
         state.holder = Some(Holder {
             grant_id: state.grants,
-            since: Instant::now(),
-            idle_since: Some(Instant::now()),
-            _queue_permit: queue_permit,
+            since: now,
+            hold_max: self.limits.write_lock_hold_max,
+            idle_deadline: Some(now + UNUSED_LOCK_MAX),
+            _closed_gate: closed_gate,
+            _queue_position: queue_position,
         });
-        WriteLockGuard {
+        Some(WriteLockGuard {
             lock: self.clone(),
             grant_id: state.grants,
+        })
+    }
+
+    /// Waits until `released` completes, and revokes the lock from each holder that expires in the meantime. Returns
+    /// `None` at `deadline`.
+    async fn wait_and_revoke<T>(&self, released: impl Future<Output = T>, deadline: Instant) -> Option<T> {
+        // Keep one future across iterations, so that the waiter keeps its position.
+        let mut released = pin!(released);
+        loop {
+            // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
+            // timeout is cheaper than waking all waiters for each of the holder's statements.
+            let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_MAX);
+            let expires_at = self.state.lock().holder.as_ref().and_then(Holder::expires_at);
+            if let Ok(value) = timeout_at(expires_at.map_or(recheck_at, |at| at.min(recheck_at)), &mut released).await {
+                return Some(value);
+            }
+            let now = Instant::now();
+            if now >= deadline {
+                return None;
+            }
+            self.release_if(|holder| holder.expires_at().is_some_and(|at| at <= now));
         }
     }
 
-    /// Returns when a waiter may revoke the lock, or when to check again if there is no holder.
-    fn expires_at(&self) -> Instant {
-        let state = self.state.lock();
-        let Some(holder) = &state.holder else {
-            return Instant::now() + POLL_INTERVAL;
-        };
-        let end = holder.since + self.limits.write_lock_hold_max;
-        let idle_end = holder.idle_since.map(|since| since + self.limits.write_lock_idle_max);
-        idle_end.map_or(end, |idle_end| idle_end.min(end))
+    fn release_if(&self, condition: impl FnOnce(&mut Holder) -> bool) {
+        let holder = self.state.lock().holder.take_if(condition);
+        drop(holder);
     }
 
-    fn revoke_if_expired(self: &Arc<Self>) {
-        if self.expires_at() <= Instant::now() {
-            let grant_id = self.state.lock().holder.as_ref().map(|holder| holder.grant_id);
-            grant_id.into_iter().for_each(|grant_id| self.release(grant_id));
-        }
+    /// Calls `change` if the lock is still held under `grant_id`, and returns whether it is.
+    fn update_holder(&self, grant_id: u64, change: impl FnOnce(&mut Holder)) -> bool {
+        let mut state = self.state.lock();
+        let holder = state.holder.as_mut().filter(|holder| holder.grant_id == grant_id);
+        holder.map(change).is_some()
     }
+}
 
-    /// Releases the lock if it is still held under `grant_id`.
-    fn release(self: &Arc<Self>, grant_id: u64) {
-        let holder = self.state.lock().holder.take_if(|holder| holder.grant_id == grant_id);
-        if holder.is_some() {
-            // Open the gate before `holder` is dropped and returns its queue permit, so that waiting writes proceed
-            // before the next transaction gets the lock.
-            self.open_gate();
-        }
-    }
-
-    /// Opens the gate and issues permits to all waiting writes.
-    fn open_gate(self: &Arc<Self>) {
-        let permits: Vec<_> = {
-            let mut state = self.state.lock();
-            state.is_gate_closed = false;
-            let waiting = std::mem::take(&mut state.waiting);
-            waiting
-                .into_iter()
-                .map(|sender| (sender, self.issue_permit(&mut state)))
-                .collect()
-        };
-        for (sender, permit) in permits {
-            // If the write was canceled, its permit is dropped here.
-            let _ = sender.send(permit);
-        }
+impl Holder {
+    /// Returns when a waiter may revoke the lock, or `None` if the holder is running and has no total limit.
+    fn expires_at(&self) -> Option<Instant> {
+        let end = self.since.checked_add(self.hold_max);
+        end.into_iter().chain(self.idle_deadline).min()
     }
 }
 
 impl WriteLockGuard {
     /// Returns whether this guard still holds the lock, i.e. the lock has not been revoked.
     pub(crate) fn is_held(&self) -> bool {
-        let state = self.lock.state.lock();
-        state
-            .holder
-            .as_ref()
-            .is_some_and(|holder| holder.grant_id == self.grant_id)
+        self.lock.update_holder(self.grant_id, |_| {})
     }
 
-    /// Records that one of the transaction's requests has started or finished. The lock's idle timeout runs only
-    /// between requests.
-    pub(crate) fn set_running(&self, is_running: bool) {
-        let mut state = self.lock.state.lock();
-        if let Some(holder) = state.holder.as_mut().filter(|holder| holder.grant_id == self.grant_id) {
-            holder.idle_since = (!is_running).then(Instant::now);
+    /// Records that one of the transaction's requests has started. Raises the total time for which the transaction may
+    /// hold the lock to `hold_max`, unless the limit is already higher.
+    pub(crate) fn begin_request(&self, hold_max: Duration) -> RunningRequest {
+        self.lock.update_holder(self.grant_id, |holder| {
+            holder.idle_deadline = None;
+            holder.hold_max = holder.hold_max.max(hold_max);
+        });
+        RunningRequest {
+            lock: self.lock.clone(),
+            grant_id: self.grant_id,
         }
     }
 }
 
 impl Drop for WriteLockGuard {
     fn drop(&mut self) {
-        self.lock.release(self.grant_id);
+        self.lock.release_if(|holder| holder.grant_id == self.grant_id);
     }
 }
 
-impl Drop for WritePermit {
+impl Drop for RunningRequest {
     fn drop(&mut self) {
-        let mut state = self.0.state.lock();
-        state.in_flight -= 1;
-        if state.in_flight == 0 {
-            self.0.drained.notify_one();
-        }
+        let idle_deadline = Instant::now().checked_add(self.lock.limits.write_lock_idle_max);
+        self.lock
+            .update_holder(self.grant_id, |holder| holder.idle_deadline = idle_deadline);
     }
 }

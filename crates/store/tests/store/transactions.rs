@@ -143,16 +143,36 @@ async fn read_only_transaction_rejects_writes_but_can_commit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_transaction_delays_other_writes_at_most_one_second() {
+async fn idle_transaction_loses_the_write_lock_to_a_waiting_write() {
     let (_cluster, leader) = form_cluster_with_stock_table().await;
     let mut idle = begin_transaction(&leader, TransactionMode::Write).await;
     run_ok(&mut idle, "SELECT n FROM stock").await;
     let late = tokio::time::timeout(
-        Duration::from_secs(10),
+        Duration::from_secs(60),
         execute_ok(&leader, &["UPDATE stock SET n = 1"]),
     );
     late.await.expect("the write proceeds");
     run_ok(&mut idle, "UPDATE stock SET n = 2").await;
     let committed = idle.commit(make_commit_key("idle"), TIMEOUT).await;
     assert_eq!(committed.expect("decided"), CommitOutcome::Conflict);
+}
+
+/// The transaction reads the schema table, so it would conflict with any write, even to another table.
+#[tokio::test(flavor = "multi_thread")]
+async fn active_holder_of_the_write_lock_commits() {
+    let (_cluster, leader) = form_cluster_with_stock_table().await;
+    let mut holder = begin_transaction(&leader, TransactionMode::Write).await;
+    // Another write takes the lock from the unused transaction, which then reacquires it.
+    execute_ok(&leader, &["UPDATE stock SET n = 6"]).await;
+    run_ok(&mut holder, "SELECT * FROM sqlite_schema; UPDATE stock SET n = n * 2").await;
+    let holding = async {
+        let started = tokio::time::Instant::now();
+        while started.elapsed() < Duration::from_millis(1500) {
+            run_ok(&mut holder, "SELECT n FROM stock").await;
+        }
+        holder.commit(make_commit_key("holder"), TIMEOUT).await
+    };
+    let (committed, _) = tokio::join!(holding, execute_ok(&leader, &["UPDATE stock SET n = n + 1"]));
+    assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
+    assert_eq!(read_stock(&leader).await, ["13"]);
 }

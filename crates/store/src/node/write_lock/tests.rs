@@ -17,24 +17,67 @@ async fn write_waits_until_lock_is_released() {
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     assert!(lock.try_acquire_permit().is_none());
     let started = Instant::now();
-    let (permit, ()) = tokio::join!(lock.acquire_permit(), async {
-        tokio::time::sleep(Duration::from_millis(300)).await;
+    let (permit, ()) = tokio::join!(lock.acquire_permit(deadline_in(60)), async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
         drop(guard);
     });
-    assert_eq!(started.elapsed(), Duration::from_millis(300));
-    drop(permit);
+    assert_eq!(started.elapsed(), Duration::from_millis(200));
+    assert!(permit.is_some());
     assert!(lock.try_acquire_permit().is_some());
 }
 
 #[tokio::test(start_paused = true)]
-async fn writes_proceed_after_one_second_even_if_lock_is_held() {
+async fn write_times_out_while_the_holder_is_active() {
     let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
-    let started = Instant::now();
-    drop(lock.acquire_permit().await);
-    assert_eq!(started.elapsed(), Duration::from_secs(1));
-    assert!(lock.try_acquire_permit().is_some());
+    let _running = guard.begin_request(Duration::ZERO);
+    assert!(lock.acquire_permit(deadline_in(20)).await.is_none());
     assert!(guard.is_held());
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let guard = lock.acquire(deadline_in(1)).await.unwrap();
+    let (running, started) = (guard.begin_request(Duration::ZERO), Instant::now());
+    let (permit, ()) = tokio::join!(lock.acquire_permit(deadline_in(60)), async {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        drop(running);
+    });
+    assert!(permit.is_some() && !guard.is_held());
+    assert_eq!(started.elapsed(), Duration::from_secs(7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_write_precedes_the_transactions_in_the_queue() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let first = lock.acquire(deadline_in(1)).await.unwrap();
+    let (second, has_permit, ()) = tokio::join!(
+        biased;
+        lock.acquire(deadline_in(60)),
+        async { lock.acquire_permit(deadline_in(60)).await.is_some() },
+        async { drop(first) }
+    );
+    assert!(has_permit && second.unwrap().is_held());
+}
+
+#[tokio::test(start_paused = true)]
+async fn abandoned_begins_lose_the_lock_quickly() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let (started, mut abandoned) = (Instant::now(), Vec::new());
+    for _ in 0..9 {
+        abandoned.push(lock.acquire(deadline_in(60)).await.unwrap());
+    }
+    assert_eq!(started.elapsed(), Duration::from_secs(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn holder_can_raise_its_total_time() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let guard = lock.acquire(deadline_in(1)).await.unwrap();
+    let (_running, started) = (guard.begin_request(Duration::from_secs(100)), Instant::now());
+    assert!(lock.acquire_permit(deadline_in(200)).await.is_some());
+    assert_eq!(started.elapsed(), Duration::from_secs(100));
 }
 
 #[tokio::test(start_paused = true)]
@@ -43,17 +86,18 @@ async fn acquire_waits_for_in_flight_writes() {
     let permit = lock.try_acquire_permit().unwrap();
     let started = Instant::now();
     let (guard, ()) = tokio::join!(lock.acquire(deadline_in(5)), async {
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        tokio::time::sleep(Duration::from_secs(3)).await;
         drop(permit);
     });
     assert!(guard.unwrap().is_held());
-    assert_eq!(started.elapsed(), Duration::from_millis(200));
+    assert_eq!(started.elapsed(), Duration::from_secs(3));
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_holder_loses_lock_to_waiter() {
     let lock = WriteLock::new(TransactionLimits::default());
     let first = lock.acquire(deadline_in(1)).await.unwrap();
+    drop(first.begin_request(Duration::ZERO));
     let started = Instant::now();
     let second = lock.acquire(deadline_in(60)).await.unwrap();
     assert_eq!(started.elapsed(), Duration::from_secs(5));
@@ -67,7 +111,7 @@ async fn idle_holder_loses_lock_to_waiter() {
 async fn busy_holder_keeps_lock_for_30_seconds() {
     let lock = WriteLock::new(TransactionLimits::default());
     let first = lock.acquire(deadline_in(1)).await.unwrap();
-    first.set_running(true);
+    let _running = first.begin_request(Duration::ZERO);
     assert!(lock.acquire(deadline_in(20)).await.is_none());
     let started = Instant::now();
     assert!(lock.acquire(deadline_in(60)).await.is_some());
