@@ -90,8 +90,17 @@ impl TableNames {
         let mut opened = OpenedTables::default();
         // The columns are the address, the opcode and the operands P1 to P4. P3 is 0 for the main database.
         statement.for_each_instruction(|instruction| match instruction {
-            [_, CellRef::Text(b"OpenRead" | b"ReopenIdx"), _, CellRef::Integer(root_page), CellRef::Integer(0), ..] => {
-                opened.names.extend(self.by_root_page.get(root_page).map(String::as_str));
+            [
+                _,
+                CellRef::Text(b"OpenRead" | b"ReopenIdx"),
+                _,
+                CellRef::Integer(root_page),
+                CellRef::Integer(0),
+                ..,
+            ] => {
+                opened
+                    .names
+                    .extend(self.by_root_page.get(root_page).map(String::as_str));
             }
             [_, CellRef::Text(b"VOpen"), _, _, _, CellRef::Text(address), ..] => match self.by_address.get(*address) {
                 Some(name) => drop(opened.names.insert(name)),

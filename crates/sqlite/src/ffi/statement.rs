@@ -283,7 +283,10 @@ impl CachedStatement<'_> {
 
     /// Passes each instruction of the statement's bytecode to `on_instruction`, as a row of EXPLAIN. SQLite may compile
     /// the statement again to do so. After an error, the statement must not be run.
-    pub(crate) fn for_each_instruction(&mut self, mut on_instruction: impl FnMut(&[CellRef<'_>])) -> Result<(), SqlError> {
+    pub(crate) fn for_each_instruction(
+        &mut self,
+        mut on_instruction: impl FnMut(&[CellRef<'_>]),
+    ) -> Result<(), SqlError> {
         // SAFETY: the statement is alive.
         let mode = unsafe { ffi::sqlite3_stmt_isexplain(self.pointer()) };
         let key = self.key.take();

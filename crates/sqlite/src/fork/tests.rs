@@ -486,3 +486,79 @@ fn reused_fork_connection_sees_latest_content_and_schema() {
         client.run("INSERT INTO t0 VALUES(1)");
     }
 }
+
+#[test]
+fn pooled_fork_uses_the_current_statistics() {
+    let claim = "SELECT id FROM job WHERE queue=1 AND state=1 LIMIT 1";
+    let fill =
+        "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x<200) INSERT INTO job SELECT x, x, 1, x, -x FROM c";
+    let mut db = Fixture::new();
+    db.apply_write(
+        "CREATE TABLE job(id INTEGER PRIMARY KEY, queue, state, due, priority);
+         CREATE INDEX by_queue ON job(queue, due); CREATE INDEX by_state ON job(state, priority)",
+    );
+    db.apply_write(&format!("{fill}; ANALYZE"));
+    db.apply_write("UPDATE job SET queue=1, state=iif(id<=3, 1, id)");
+    assert_eq!(db.begin_transaction().run(claim), "[1]");
+    db.apply_write("analyze job;");
+    assert_eq!(db.begin_transaction().run(claim), "[3]");
+    // Statistics that a fork changed must not outlast its rollback.
+    let invert = "DELETE FROM sqlite_stat4; UPDATE sqlite_stat1 SET stat=iif(idx='by_queue', '200 1 1', '200 200 1')";
+    assert_eq!(db.begin_transaction().run(&format!("{invert}; {claim}")), "[1]");
+    assert_eq!(db.begin_transaction().run(claim), "[3]");
+    db.apply_write(invert);
+    assert_eq!(db.begin_transaction().run(claim), "[1]");
+}
+
+#[test]
+fn pooled_fork_sees_new_rows_of_a_full_text_table() {
+    let mut db = Fixture::new();
+    db.apply_write("CREATE VIRTUAL TABLE ft USING fts5(body)");
+    for count in 1..4 {
+        db.apply_write("INSERT INTO ft VALUES('word')");
+        assert_eq!(
+            db.begin_transaction().run("SELECT count(*) FROM ft('word')"),
+            format!("[{count}]")
+        );
+    }
+}
+
+#[test]
+fn temp_table_lasts_until_the_end_of_the_transaction() {
+    let mut db = Fixture::new();
+    db.apply_write("CREATE TABLE copied(n)");
+    for count in 1..3 {
+        let mut client = db.begin_transaction();
+        for sql in [
+            "CREATE TEMP TABLE kept AS SELECT 7 AS n",
+            "INSERT INTO copied SELECT n FROM kept",
+        ] {
+            assert!(!client.run(sql).starts_with('!'), "{sql}");
+        }
+        assert_eq!(
+            client.run("SELECT count(*) FROM copied JOIN kept USING(n)"),
+            format!("[{count}]")
+        );
+        assert!(db.apply_commit(&client.entry, false));
+    }
+    assert_eq!(
+        db.begin_transaction().run("SELECT * FROM kept"),
+        "!1 no such table: kept"
+    );
+}
+
+#[test]
+fn failed_alter_column_leaves_the_transaction_unchanged() {
+    let mut db = Fixture::new();
+    db.apply_write("CREATE TABLE tag(a TEXT); CREATE UNIQUE INDEX by_a ON tag(a); INSERT INTO tag VALUES('x'), ('X')");
+    let mut client = db.begin_transaction();
+    assert!(
+        client
+            .run("ALTER TABLE tag ALTER COLUMN a TO a TEXT COLLATE NOCASE")
+            .starts_with("!2067 ")
+    );
+    assert_eq!(
+        client.run("SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%NOCASE%'"),
+        "[0]"
+    );
+}

@@ -340,7 +340,8 @@ impl ReadAuthorizer {
                 }
                 // SQLite ignores this PRAGMA inside a transaction, and every read runs in one.
                 if let Some(is_on) = state.foreign_keys {
-                    let set = (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
+                    let set =
+                        (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
                     set.map_err(|error| PrepareError::Statement(to_sql_error(error)))?;
                 }
                 Ok(AuthorizedStatement {
@@ -433,7 +434,9 @@ impl AuthorizerState {
                 pragma_value,
             } => {
                 self.has_pragma = true;
-                self.foreign_keys = pragma_value.filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys")).map(sql::parse_bool);
+                self.foreign_keys = pragma_value
+                    .filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys"))
+                    .map(sql::parse_bool);
                 return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {

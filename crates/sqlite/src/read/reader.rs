@@ -39,9 +39,7 @@ use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
-use crate::read::authorizer::{
-    self, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
-};
+use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription};
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
 use crate::write::values::{Bindings, ReportedCount};
@@ -227,7 +225,8 @@ impl Reader {
     /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
-        let described = (self.begin_read()).and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
+        let described = (self.begin_read())
+            .and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
         let described = described.map_err(|error| {
             limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
         });
@@ -410,7 +409,7 @@ impl Reader {
 
     /// Runs a statement and streams its rows to `sink`.
     ///
-    /// The sink always receives the columns first, even if binding or the first step fails. 
+    /// The sink always receives the columns first, even if binding or the first step fails.
     fn stream_rows(
         &self,
         mut ready: ReadyStatement<'_, '_>,

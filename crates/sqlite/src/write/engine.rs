@@ -54,11 +54,7 @@ const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) 
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
 /// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
-const INTERNAL_PRAGMA_TABLES: [&str; 3] = [
-    "pragma_foreign_key_list",
-    "pragma_table_list",
-    "pragma_table_xinfo",
-];
+const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
 /// `CREATE TABLE` statements by table name.
 pub(crate) type TableDefinitions = BTreeMap<String, String>;
@@ -82,7 +78,10 @@ impl<'a> Engine<'a> {
     ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
-            if let Some(statement) = statement.as_mut().filter(|_| self.context.has_flags(StatementFlags::SELECT)) {
+            if let Some(statement) = statement
+                .as_mut()
+                .filter(|_| self.context.has_flags(StatementFlags::SELECT))
+            {
                 self.authorize_opened_tables(statement)?;
             }
             Ok((statement, tail))
@@ -348,7 +347,8 @@ impl<'a> Engine<'a> {
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.row_changes.invalidate_columns();
         *self.context.protected_tables.lock() = self.with_internal("read the schema", |cached_connection| {
-            let is_protected = |name: &str| system_tables::is_system_table(name) || system_tables::is_application_table(name);
+            let is_protected =
+                |name: &str| system_tables::is_system_table(name) || system_tables::is_application_table(name);
             TableNames::load(cached_connection, is_protected, &authorizer::MODULE_PRAGMA_TABLES)
         })?;
         let mut found = VirtualTables::default();

@@ -71,7 +71,7 @@ pub enum EntryResult {
 /// A statement's error, and any rows that it returned before failing.
 struct StatementError {
     error: SqlError,
-    partial_rows: Option<ResultSet>,
+    partial_rows: Option<Box<ResultSet>>,
 }
 
 impl From<rusqlite::Error> for StatementError {
@@ -271,7 +271,7 @@ impl ReferenceDatabase {
         };
         match (ended, kind) {
             (Err(error), RequestKind::Request) if is_readonly && !rows.is_empty() => Err(StatementError {
-                partial_rows: Some(to_rows(statement, Some(error.clone()))),
+                partial_rows: Some(Box::new(to_rows(statement, Some(error.clone())))),
                 error,
             }),
             (Err(error), _) => Err(StatementError {
@@ -497,7 +497,7 @@ fn to_cell(value: ValueRef<'_>) -> Cell {
 
 fn error_outcome(error: StatementError) -> OutcomeKind {
     match error.partial_rows {
-        Some(rows) => OutcomeKind::Rows(rows),
+        Some(rows) => OutcomeKind::Rows(*rows),
         None => OutcomeKind::Error(error.error),
     }
 }

@@ -636,3 +636,40 @@ fn internal_table_names_cannot_be_taken() {
     assert!(db.execute("ALTER TABLE ft RENAME TO quorlite_run").starts_with('!'));
     assert_eq!(db.request("SELECT name FROM sqlite_schema"), schema);
 }
+
+#[test]
+fn join_using_cannot_read_what_a_write_may_not_read() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(n); CREATE TABLE fires(n)");
+    let create = "CREATE TABLE quorlite_run_page(k)";
+    db.apply(&WriteRequest {
+        application_tables: true,
+        ..make_write_request(RequestKind::Execute, false, &[create])
+    });
+    for (table, column, error) in [
+        ("dbstat", "payload", "no such table"),
+        ("sqlite_dbpage", "pgno", "no such table"),
+        ("sqlite_quorlite", "idx", "reserved"),
+        ("sqlite_quorlite_replies", "reply", "reserved"),
+        ("quorlite_run_page", "k", "quorlite run"),
+        ("pragma_data_version", "data_version", "differs between nodes"),
+        ("pragma_page_count", "page_count", "differs between nodes"),
+        ("pragma_quick_check", "quick_check", "differs between nodes"),
+    ] {
+        let query = format!("SELECT 1 FROM (SELECT 1 AS {column}) JOIN {table} USING({column})");
+        for sql in [
+            format!("INSERT INTO t {query}"),
+            format!("CREATE TABLE copy AS {query}"),
+            format!("CREATE VIEW v AS {query}; INSERT INTO t SELECT * FROM v"),
+            format!(
+                "CREATE TRIGGER g AFTER INSERT ON fires BEGIN INSERT INTO t {query}; END; INSERT INTO fires VALUES(1)"
+            ),
+        ] {
+            // The second attempt must not find the statement in the cache.
+            for _ in 0..2 {
+                let reply = db.execute(&sql);
+                assert!(reply.starts_with('!') && reply.contains(error), "{sql}: {reply}");
+            }
+        }
+    }
+}

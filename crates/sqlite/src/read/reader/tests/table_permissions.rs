@@ -1,0 +1,150 @@
+//! Tests that the content of a forbidden table never affects a query's result or error.
+//!
+//! The tests generate every combination of a join form and a way to name a table, and run each query on two databases
+//! that differ only in the forbidden tables.
+
+use std::sync::Arc;
+
+use command::request::Statement;
+
+use super::reader::{Fixture, run_query};
+use crate::read::reader::QueryOptions;
+
+/// Tables that no client may read.
+const INTERNAL_TABLES: [&str; 2] = ["quorlite_run_page", "sqlite_quorlite_replies"];
+/// Ordinary, indexed, WITHOUT ROWID and virtual tables that the restricted user may not read.
+const UNLISTED_TABLES: [&str; 4] = ["staff", "indexed_staff", "keyed_staff", "text_staff"];
+
+/// Ways to use the table `#` in a FROM clause. The database has a view `over_#` and a view `joined_#`.
+const SOURCES: [&str; 6] = [
+    "#",
+    "main.# AS pet2",
+    "(#)",
+    "over_#",
+    "joined_#",
+    "(SELECT v FROM pet JOIN # USING(v))",
+];
+
+/// Ways to combine the allowed table `pet` with the source `@`.
+const JOINS: [&str; 13] = [
+    "pet JOIN @ USING(v)",
+    "pet LEFT JOIN @ USING(v)",
+    "pet RIGHT JOIN @ USING(v)",
+    "pet FULL JOIN @ USING(v)",
+    "pet CROSS JOIN @ USING(v)",
+    "@ JOIN pet USING(v)",
+    "pet NATURAL JOIN @",
+    "pet NATURAL LEFT JOIN @",
+    "@ NATURAL FULL JOIN pet",
+    "pet, @",
+    "pet WHERE EXISTS (SELECT 1 FROM (SELECT pet.v) JOIN @ USING(v))",
+    "pet WHERE v IN (SELECT * FROM @)",
+    "(SELECT value AS v FROM json_each('[1,2]')) AS pet JOIN @ USING(v)",
+];
+
+/// Ways to query the join `$`.
+const QUERIES: [&str; 5] = [
+    "SELECT pet.v FROM $",
+    "SELECT count(*) FROM $",
+    "WITH c AS MATERIALIZED (SELECT pet.v FROM $) SELECT * FROM c",
+    "SELECT abs(-9223372036854775807 - pet.v) FROM $",
+    "SELECT 0 UNION ALL SELECT (SELECT max(pet.v) FROM $)",
+];
+
+/// Creates a database in which the forbidden tables contain `values`.
+fn create_database(values: &str) -> Fixture {
+    let fixture = Fixture::new();
+    let run = |sql: &str| fixture.writer.execute_batch(sql).unwrap();
+    run("DROP TABLE pet; CREATE TABLE pet(v); INSERT INTO pet VALUES(1), (2);
+         CREATE TABLE toy(v); INSERT INTO toy VALUES(2);
+         CREATE TABLE staff(v); CREATE TABLE indexed_staff(v UNIQUE);
+         CREATE TABLE keyed_staff(v PRIMARY KEY) WITHOUT ROWID; CREATE VIRTUAL TABLE text_staff USING fts4(v);
+         CREATE TABLE quorlite_run_page(v);
+         PRAGMA writable_schema=ON; CREATE TABLE sqlite_quorlite_replies(v); PRAGMA writable_schema=OFF");
+    for table in forbidden_tables() {
+        run(&format!("INSERT INTO {table} VALUES {values}"));
+    }
+    for table in forbidden_tables().chain(["toy"]) {
+        run(&format!(
+            "CREATE VIEW over_{table} AS SELECT v FROM {table};
+             CREATE VIEW joined_{table} AS SELECT pet.v FROM pet NATURAL JOIN {table}"
+        ));
+    }
+    fixture
+}
+
+fn forbidden_tables() -> impl Iterator<Item = &'static str> {
+    INTERNAL_TABLES.into_iter().chain(UNLISTED_TABLES)
+}
+
+fn generate_queries(table: &str) -> Vec<Statement> {
+    let joins = JOINS
+        .iter()
+        .flat_map(|join| SOURCES.map(|source| join.replace('@', source)));
+    let queries = joins.flat_map(|join| QUERIES.map(|query| query.replace('$', &join).replace('#', table)));
+    queries.map(Statement::new).collect()
+}
+
+/// Returns the options of a user who may read `pet`, `toy`, `json_each` and all views.
+fn restricted_options() -> QueryOptions {
+    let views =
+        (forbidden_tables().chain(["toy"])).flat_map(|table| [format!("over_{table}"), format!("joined_{table}")]);
+    let tables: Arc<[String]> = views.chain(["pet", "toy", "json_each"].map(String::from)).collect();
+    QueryOptions {
+        tables: Some(tables),
+        ..QueryOptions::default()
+    }
+}
+
+#[test]
+fn forbidden_content_never_changes_a_result() {
+    let databases = ["(1)", "(2), (3)"].map(create_database);
+    let unrestricted = INTERNAL_TABLES.map(|table| (table, QueryOptions::default()));
+    for (table, options) in forbidden_tables()
+        .map(|table| (table, restricted_options()))
+        .chain(unrestricted)
+    {
+        let mut readers = databases.each_ref().map(Fixture::open_reader);
+        for query in generate_queries(table) {
+            let [first, second] =
+                (readers.each_mut()).map(|reader| run_query(reader, std::slice::from_ref(&query), &options));
+            assert_eq!(first, second, "{}", query.sql);
+        }
+    }
+}
+
+#[test]
+fn allowed_tables_can_be_joined_in_every_form() {
+    let database = create_database("(1)");
+    let queries = generate_queries("toy");
+    let expected = run_query(&mut database.open_reader(), &queries, &QueryOptions::default());
+    assert!(
+        !expected
+            .iter()
+            .any(|line| line.starts_with('!') && line != "! integer overflow"),
+        "{expected:?}"
+    );
+    assert_eq!(
+        run_query(&mut database.open_reader(), &queries, &restricted_options()),
+        expected
+    );
+}
+
+#[test]
+fn cached_statement_is_authorized_again_after_its_view_changes() {
+    let database = create_database("(1)");
+    let mut reader = database.open_reader();
+    let mut query = |sql: &str| run_query(&mut reader, &[Statement::new(sql)], &QueryOptions::default());
+    assert_eq!(query("SELECT * FROM joined_toy")[1], "2");
+    let redefine =
+        "DROP VIEW joined_toy; CREATE VIEW joined_toy AS SELECT pet.v FROM pet NATURAL JOIN quorlite_run_page";
+    database.writer.execute_batch(redefine).unwrap();
+    assert_eq!(
+        query("SELECT * FROM joined_toy"),
+        ["! not authorized to read table quorlite_run_page"]
+    );
+    assert_eq!(
+        query("SELECT 1 FROM (SELECT 1 AS pgno) NATURAL JOIN sqlite_dbpage"),
+        ["! no such table: sqlite_dbpage"]
+    );
+}
