@@ -492,7 +492,7 @@ fn pooled_fork_uses_the_current_statistics() {
     let claim = "SELECT id FROM job WHERE queue=1 AND state=1 LIMIT 1";
     let fill =
         "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x<200) INSERT INTO job SELECT x, x, 1, x, -x FROM c";
-    let mut db = Fixture::new();
+    let mut db = TestDatabase::new();
     db.apply_write(
         "CREATE TABLE job(id INTEGER PRIMARY KEY, queue, state, due, priority);
          CREATE INDEX by_queue ON job(queue, due); CREATE INDEX by_state ON job(state, priority)",
@@ -512,7 +512,7 @@ fn pooled_fork_uses_the_current_statistics() {
 
 #[test]
 fn pooled_fork_sees_new_rows_of_a_full_text_table() {
-    let mut db = Fixture::new();
+    let mut db = TestDatabase::new();
     db.apply_write("CREATE VIRTUAL TABLE ft USING fts5(body)");
     for count in 1..4 {
         db.apply_write("INSERT INTO ft VALUES('word')");
@@ -525,7 +525,7 @@ fn pooled_fork_sees_new_rows_of_a_full_text_table() {
 
 #[test]
 fn temp_table_lasts_until_the_end_of_the_transaction() {
-    let mut db = Fixture::new();
+    let mut db = TestDatabase::new();
     db.apply_write("CREATE TABLE copied(n)");
     for count in 1..3 {
         let mut client = db.begin_transaction();
@@ -549,7 +549,7 @@ fn temp_table_lasts_until_the_end_of_the_transaction() {
 
 #[test]
 fn failed_alter_column_leaves_the_transaction_unchanged() {
-    let mut db = Fixture::new();
+    let mut db = TestDatabase::new();
     db.apply_write("CREATE TABLE tag(a TEXT); CREATE UNIQUE INDEX by_a ON tag(a); INSERT INTO tag VALUES('x'), ('X')");
     let mut client = db.begin_transaction();
     assert!(

@@ -141,9 +141,9 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
             .union(StatementFlags::ALTER_TABLE),
         AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
         AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
+        AuthAction::CreateTrigger { .. } => unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER),
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTempIndex { .. }
-        | AuthAction::CreateTrigger { .. }
         | AuthAction::CreateVtable { .. }
         | AuthAction::DropIndex { .. }
         | AuthAction::DropTempIndex { .. }
@@ -219,8 +219,13 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
         };
     }
     // Do not collect flags from the statements that a virtual table module prepares internally.
-    if !context.is_preparing.load(Relaxed) || context.is_shadow_table(table) {
+    let is_temp = request.database_name == Some("temp");
+    if !context.is_preparing.load(Relaxed) || !is_temp && context.is_shadow_table(table) {
         return Ok(());
+    }
+    // For `CREATE TRIGGER temp.name … ON main.t`, only the write to the schema table reveals the TEMP database.
+    if is_temp && context.has_flags(StatementFlags::CREATE_TRIGGER) {
+        return Err(TEMP_UNSUPPORTED_MESSAGE);
     }
     if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
         // A write to the schema table is the only action that SQLite reports for CREATE VIRTUAL TABLE IF NOT EXISTS

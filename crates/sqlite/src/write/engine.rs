@@ -738,6 +738,8 @@ impl StatementFlags {
     pub(crate) const TEMP: Self = Self(1 << 22);
     /// The statement or one of its triggers contains a query, and can therefore contain a join.
     pub(crate) const SELECT: Self = Self(1 << 23);
+    /// The statement is CREATE TRIGGER.
+    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

@@ -31,7 +31,9 @@ use command::fault;
 use command::request::{
     OutcomeKind, RequestKind, Row, Statement as Text, StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
 };
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
+use rusqlite::ffi::{
+    SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM,
+};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -481,17 +483,18 @@ impl<'a> EntryExecutor<'a> {
             Ok(_) => self.validate_success(savepoint.flags, in_savepoint)?,
             Err(_) => self.validate_partial_write(in_savepoint),
         };
-        // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes.
-        // Without a savepoint, the only way to revert them is to roll back the batch and retry.
+        // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes. A
+        // failed statement may also have left rows behind; see `keeps_changes`. Without a savepoint, the only way to
+        // revert them is to roll back the batch and retry.
+        let keeps_changes = self.keeps_changes(&result, savepoint.flags);
+        let is_dml = savepoint.flags.has(StatementFlags::DML) && !savepoint.flags.has(StatementFlags::SCHEMA);
         let has_no_savepoint =
             self.savepoint_policy == SavepointPolicy::AsNeeded && !in_savepoint && !savepoint.is_open;
-        if has_no_savepoint && (violation.is_some() || self.reply_truncated) {
+        if has_no_savepoint && (violation.is_some() || self.reply_truncated || is_dml && !keeps_changes) {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
         if savepoint.is_open {
-            let keeps_changes =
-                self.keeps_changes(&result, savepoint.flags) && (result.is_ok() || !savepoint.is_multi_statement);
-            if !keeps_changes || violation.is_some() {
+            if !keeps_changes || result.is_err() && savepoint.is_multi_statement || violation.is_some() {
                 self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
@@ -527,11 +530,16 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the changes of a statement with `flags` remain after `outcome`.
     ///
-    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After any other error SQLite has
-    /// already reverted the statement, except for changes that a virtual table did not roll back.
+    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After a constraint violation,
+    /// SQLite has already reverted what must not be kept. Any other error needs a savepoint: inside a transaction,
+    /// SQLite reverts a statement only if it anticipated the failure, which it does not for an error from `json_each`
+    /// or a wrong type in a STRICT table.
     pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
         let may_keep_rows = |failure: &StatementFailure| {
-            failure.error.primary_code() == SQLITE_CONSTRAINT && !flags.has(StatementFlags::SCHEMA)
+            let error = &failure.error;
+            error.primary_code() == SQLITE_CONSTRAINT
+                && error.code != SQLITE_CONSTRAINT_DATATYPE
+                && !flags.has(StatementFlags::SCHEMA)
         };
         !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)
     }

@@ -517,6 +517,8 @@ impl DatabaseWriter {
     /// Runs VACUUM. The inner error is the statement's result.
     fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
+        // VACUUM would recreate the indexes of a table on a TEMP table with the same name.
+        engine.close_temp_database()?;
         self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
         let result = run_vacuum_statement(engine, sql);

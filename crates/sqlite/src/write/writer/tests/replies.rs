@@ -384,3 +384,17 @@ fn long_error_messages_are_truncated() {
         }
     }
 }
+
+/// SQLite opens no statement journal for these statements, so it does not revert their first rows by itself.
+#[test]
+fn statement_that_fails_unexpectedly_leaves_no_rows() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a INT) STRICT; CREATE TABLE src(j); INSERT INTO src VALUES('[1,2]'), ('oops')");
+    for sql in [
+        "INSERT INTO t SELECT value FROM src, json_each(src.j)",
+        "INSERT INTO t VALUES(1), ('x')",
+    ] {
+        assert!(db.execute(sql).starts_with('!'), "{sql}");
+        assert_eq!(db.request("SELECT a FROM t"), "[a: ]", "{sql}");
+    }
+}

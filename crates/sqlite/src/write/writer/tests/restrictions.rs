@@ -1,6 +1,6 @@
 //! Tests the restrictions and resource limits on writes.
 
-use command::request::RequestKind;
+use command::request::{RequestKind, WriteRequest};
 
 use super::{Fixture, format_reply, make_write_request};
 use crate::error::Error;
@@ -126,6 +126,7 @@ fn connection_local_and_external_operations_are_rejected() {
         "CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END",
         "CREATE VIRTUAL TABLE temp.x USING fts5(a)",
         "CREATE VIEW temp.v AS SELECT 1",
+        "CREATE TRIGGER temp.x AFTER INSERT ON t BEGIN SELECT 1; END",
         "CREATE TEMP VIEW v AS SELECT 1",
     ] {
         let reply = db.execute(sql);

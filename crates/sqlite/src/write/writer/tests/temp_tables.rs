@@ -46,3 +46,14 @@ fn alter_column_rejects_a_table_that_a_temp_table_hides() {
     let reply = db.execute("CREATE TEMP TABLE T(a); ALTER TABLE t ALTER COLUMN a TO a INT");
     assert!(reply.starts_with("!ALTER COLUMN cannot change a TEMP table"), "{reply}");
 }
+
+#[test]
+fn vacuum_ignores_the_temp_tables_of_the_previous_entry() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a); CREATE INDEX i ON t(a); CREATE TEMP TABLE t(a)");
+    db.execute("VACUUM");
+    assert_eq!(
+        db.request("SELECT name FROM sqlite_schema WHERE tbl_name='t'"),
+        "[name: t;i]"
+    );
+}
