@@ -558,3 +558,32 @@ async fn changes_expire_by_age_and_size() {
         assert!(tokio::time::timeout(TEST_TIMEOUT, gone).await.is_ok(), "{flag}");
     }
 }
+
+#[tokio::test]
+async fn filtered_feed_is_reset_when_its_table_is_rebuilt() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
+    let mut filtered = JsonLineStream::open(&server, "/db/changes?tables=t").await;
+    let mut unfiltered = JsonLineStream::open(&server, "/db/changes").await;
+    let rebuild = r#"["CREATE TABLE u(id)", "INSERT INTO u VALUES(1)", "DROP TABLE t", "ALTER TABLE u RENAME TO t"]"#;
+    server.post_text("/db/execute", rebuild).await;
+    for (feed, is_reset) in [(&mut filtered, true), (&mut unfiltered, false)] {
+        let mut message = feed.next().await;
+        while message["last"] != true {
+            assert!(message.get("reset").is_none(), "{message}");
+            message = feed.next().await;
+        }
+        assert_eq!(message.get("reset").is_some(), is_reset, "{message}");
+    }
+}
+
+#[tokio::test]
+async fn live_query_of_a_pragma_is_updated() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    let mut live = JsonLineStream::open(&server, "/db/subscribe?q=PRAGMA%20user_version").await;
+    assert_eq!(live.next().await["rows"], json!([[0]]));
+    server.post_text("/db/execute", r#"["PRAGMA user_version=4"]"#).await;
+    assert_eq!(live.next().await["added"], json!([[4]]));
+}

@@ -129,3 +129,22 @@ fn messages_fit_in_the_estimated_memory() {
         }
     }
 }
+
+#[test]
+fn client_without_schema_changes_is_reset_when_its_table_is_redefined() {
+    for (includes_schema, table, count) in [(false, 0, 1), (false, 1, 0), (true, 0, 0)] {
+        let mut feed = FeedEncoder::new(ChangeView {
+            tables: Box::new(|table| table == "orders"),
+            is_filtered: true,
+            includes_schema,
+            row_ids_only: false,
+        });
+        let change = Change {
+            kind: ChangeKind::Redefined.into(),
+            table,
+            ..Change::default()
+        };
+        let expected = vec![(r#"{"reset":812}"#.to_owned(), Some(812)); count];
+        assert_eq!(encode_messages(&mut feed, &make_group(vec![change], false)), expected);
+    }
+}
