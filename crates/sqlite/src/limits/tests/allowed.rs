@@ -184,7 +184,6 @@ fn reader_cannot_access_raw_pages_or_stored_replies() {
         "SQLITE_QUORLITE_keys",
         "sqlite_quorlite_windows",
         "sqlite_quorlite_loads",
-        "sqlite_dbpage",
     ] {
         for columns in ["*", "count(*)"] {
             let rejected = query_error(&format!("SELECT {columns} FROM {table}")).unwrap_or_default();
@@ -194,6 +193,8 @@ fn reader_cannot_access_raw_pages_or_stored_replies() {
             );
         }
     }
+    let raw_pages = query_error("SELECT * FROM sqlite_dbpage");
+    assert_eq!(raw_pages.as_deref(), Some("no such table: sqlite_dbpage"));
     assert_eq!(query_error("SELECT idx FROM sqlite_quorlite"), None);
     assert_eq!(query_error("SELECT count(*) FROM dbstat"), None);
 }

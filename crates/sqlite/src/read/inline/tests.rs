@@ -183,9 +183,7 @@ fn schema_change_discards_profile() {
         .writer
         .execute_batch("DROP VIEW v; CREATE VIEW v AS SELECT count(*) AS n FROM pet")
         .unwrap();
-    // This run still executes inline. It detects the schema change and discards the profile.
-    let lines = try_inline_with_defaults(&mut reader, &query).unwrap();
-    assert_eq!(lines[1], "2");
+    // The inline attempt detects the schema change before it runs the statement, which is no longer short.
     assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
     run_until_profiled(&mut reader, &query);
     assert_eq!(try_inline_with_defaults(&mut reader, &query), None);

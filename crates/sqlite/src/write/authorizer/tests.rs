@@ -31,7 +31,8 @@ fn settings_can_be_read_and_changed() {
         decide_pragma("foreign_keys", None, PragmaForm::Statement),
         PragmaDecision::Allow
     );
-    for (value, on) in [("ON", true), ("'yes'", true), ("1", true), ("off", false), ("0", false)] {
+    // SQLite removes any quotes before it passes the value to the authorizer.
+    for (value, on) in [("ON", true), ("yes", true), ("1", true), ("off", false), ("0", false)] {
         assert_eq!(
             decide_pragma("Foreign_Keys", Some(value), PragmaForm::Statement),
             PragmaDecision::Set(Setting::ForeignKeys, on),
