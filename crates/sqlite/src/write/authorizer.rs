@@ -46,6 +46,8 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
+/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
+pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
@@ -60,6 +62,16 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
             Authorization::Deny
         }
     }
+}
+
+/// Authorizes a read of `table` that was found in a statement's bytecode. Returns the reason if it is denied.
+pub(super) fn authorize_opened_table(context: &WriterContext, table: &str) -> Result<(), &'static str> {
+    let read = AuthAction::Read {
+        table_name: table,
+        column_name: "",
+    };
+    check_application_tables(context, &read, false)?;
+    authorize_read(context, table, "")
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
@@ -80,7 +92,8 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             table_name,
             column_name,
         } => authorize_read(context, table_name, column_name)?,
-        AuthAction::Select | AuthAction::Recursive => {}
+        AuthAction::Select => context.add_flags(StatementFlags::SELECT),
+        AuthAction::Recursive => {}
         AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
         AuthAction::Pragma {
             pragma_name,
@@ -128,9 +141,9 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
             .union(StatementFlags::ALTER_TABLE),
         AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
         AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
+        AuthAction::CreateTrigger { .. } => unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER),
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTempIndex { .. }
-        | AuthAction::CreateTrigger { .. }
         | AuthAction::CreateVtable { .. }
         | AuthAction::DropIndex { .. }
         | AuthAction::DropTempIndex { .. }
@@ -206,8 +219,13 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
         };
     }
     // Do not collect flags from the statements that a virtual table module prepares internally.
-    if !context.is_preparing.load(Relaxed) || context.is_shadow_table(table) {
+    let is_temp = request.database_name == Some("temp");
+    if !context.is_preparing.load(Relaxed) || !is_temp && context.is_shadow_table(table) {
         return Ok(());
+    }
+    // For `CREATE TRIGGER temp.name … ON main.t`, only the write to the schema table reveals the TEMP database.
+    if is_temp && context.has_flags(StatementFlags::CREATE_TRIGGER) {
+        return Err(TEMP_UNSUPPORTED_MESSAGE);
     }
     if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
         // A write to the schema table is the only action that SQLite reports for CREATE VIRTUAL TABLE IF NOT EXISTS
@@ -487,18 +505,9 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, parse_bool(value)),
+            Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
-    }
-}
-
-/// Parses a boolean pragma argument like SQLite does.
-fn parse_bool(value: &str) -> bool {
-    let word = value.trim_matches(['\'', '"']).to_ascii_lowercase();
-    match word.parse::<i64>() {
-        Ok(number) => number != 0,
-        Err(_) => matches!(word.as_str(), "on" | "yes" | "true"),
     }
 }
 

@@ -35,6 +35,7 @@ use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::to_sql_error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::ffi::{functions, savepoints, vfs};
+use crate::limits::{self, AllowedOn};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
@@ -557,6 +558,8 @@ impl DatabaseWriter {
     /// Runs VACUUM. The inner error is the statement's result.
     fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
+        // VACUUM would recreate the indexes of a table on a TEMP table with the same name.
+        engine.close_temp_database()?;
         self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
         let result = run_vacuum_statement(engine, sql);
@@ -626,6 +629,7 @@ pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Write
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
     savepoints::install(connection, context)?;
+    limits::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

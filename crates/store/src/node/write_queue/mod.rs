@@ -40,7 +40,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
-use crate::node::write_lock::WriteLockGuard;
+use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::node::{Inner, Node};
 use crate::raft::proposal::{ProposalBudget, ProposalPermit, command_size};
 
@@ -336,7 +336,10 @@ impl Node {
         let _permit = match write_lock.try_acquire_permit() {
             None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
                 // Boxed so that it does not enlarge the future of every write.
-                Some(Box::pin(write_lock.acquire_permit()).await)
+                let Some(permit) = Box::pin(write_lock.acquire_permit(deadline)).await else {
+                    return (Err(LOCK_TIMEOUT_ERROR), Arc::new(command));
+                };
+                Some(permit)
             }
             permit => permit,
         };
