@@ -416,19 +416,18 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
          0 disables scheduled checks"),
     supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),
-    supported_flag("db-write-timeout-max", Duration, "1m0s", "upper limit for the db_timeout parameter of a write request; larger values are reduced to this limit"),
+    supported_flag("db-write-timeout", Duration, "1m0s", "default limit on the execution time of a write request; does not apply to loads or to a single statement such as CREATE INDEX, ALTER, DROP or VACUUM; 0 means no limit"),
+    supported_flag("db-write-timeout-max", Duration, "0s", "upper limit on the execution time of every write request except VACUUM and loads, regardless of db_timeout; 0 means no limit"),
     supported_flag("idempotency-age-max", Duration, "24h0m0s", "retention period for idempotency keys"),
     supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
          removed first"),
     supported_flag("txn-idle-timeout", Duration, "10m0s", "abort an interactive transaction that receives no request for this long"),
     supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; additional transactions are rejected with \
          status 503"),
-    supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other transactions are \
+    supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),
-    supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other transactions are \
+    supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),
-    supported_flag("txn-write-wait", Duration, "1s", "maximum time that a write outside a transaction waits for an interactive transaction to release the write \
-         lock; the write then proceeds without the lock"),
     supported_flag("db-max-ro-conns", Int, "256", "maximum number of concurrent read-only SQLite connections; 0 means unlimited"),
     supported_flag("auto-vacuum-int", Duration, "0s", "interval at which the leader runs VACUUM on all nodes; 0 disables automatic VACUUM"),
     supported_flag("auto-optimize-int", Duration, "0s", "interval at which the leader runs ANALYZE on all nodes; 0 disables automatic ANALYZE"),

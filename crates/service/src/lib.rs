@@ -5,8 +5,8 @@
 //! not depend on HTTP, JSON or sockets.
 //!
 //! ```text
-//!  front end ──► Service ──► route ─┬─ runs on this node ──► sql, read, transfer ──► store
-//!                                   └─ runs on the leader ──► Peers ══ network ══► the leader's Service
+//!  front end ──► Session ──► Service ──► route ─┬─ runs on this node ──► sql, read, transaction ──► store
+//!                                               └─ runs on the leader ──► Peers ══ network ══► the leader's Service
 //! ```
 //!
 //! Invariants:
@@ -24,12 +24,14 @@ pub mod operation;
 pub mod queue;
 pub mod read;
 pub mod route;
+pub mod session;
 pub mod sql;
 #[cfg(any(test, debug_assertions))]
 pub mod testing;
 pub mod transaction;
 pub mod transfer;
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -53,15 +55,15 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Sessions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
+pub use crate::error::{Error, FailureKind, KEY_EXPIRED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
 pub use command::request::ReadLevel;
 pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
+pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
-pub use sqlite::{StatementDescription, reply_bytes};
 pub use store::error::WriteOutcome;
 
 /// The release version reported to clients and operators.
@@ -78,6 +80,7 @@ pub mod node {
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
     pub use store::node::IndexedContentHash;
     pub use store::node::status::{KnownKeys, NodeStatus};
+    pub use store::node::write_queue::ActiveWrite;
     pub use store::supervisor::{PanicCounts, panic_counts};
 }
 
@@ -211,6 +214,18 @@ impl Service {
         &self.0.reads
     }
 
+    /// Returns the writes that are waiting or executing on this node. Only the leader has any.
+    pub fn active_writes(&self) -> Vec<node::ActiveWrite> {
+        self.backend()
+            .map(|backend| backend.node.active_writes())
+            .unwrap_or_default()
+    }
+
+    /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.
+    pub fn cancel_query(&self, id: u64) -> bool {
+        self.reads().queries.cancel(id) || self.backend().is_ok_and(|backend| backend.node.cancel_write(id))
+    }
+
     /// Returns the write queue.
     pub fn queue(&self) -> &WriteQueue {
         &self.0.queue
@@ -319,17 +334,6 @@ impl Service {
             Err(error) => Err(error.into()),
         };
         self.audit(caller, "resync this node", &result);
-        result
-    }
-
-    /// Retries the log entry at `index`, which this node could not apply and which is blocking all later entries.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`FailureKind::Conflict`] if this node is not blocked on that entry.
-    pub fn retry_blocked_entry(&self, caller: &Caller, index: u64) -> Result<(), Error> {
-        let result = self.backend()?.node.retry_blocked_entry(index).map_err(Error::from);
-        self.audit(caller, &format!("retry entry {index}"), &result);
         result
     }
 
@@ -453,7 +457,7 @@ pub struct Caller {
     pub client: Option<SocketAddr>,
     /// When the request arrived.
     pub started_at: Instant,
-    /// Timeout for the operation.
+    /// Timeout for the operation. The time that a write spends executing on the leader does not count.
     pub timeout: Duration,
     /// What to do if the operation needs the leader and this node is not the leader.
     pub non_leader_policy: NonLeaderPolicy,
@@ -471,6 +475,14 @@ pub enum NonLeaderPolicy {
 }
 
 impl Caller {
+    /// Returns a number that identifies the client by its user name and IP address. The leader serves clients
+    /// round-robin.
+    pub(crate) fn client_id(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (self.identity.name(), self.client.map(|client| client.ip())).hash(&mut hasher);
+        hasher.finish()
+    }
+
     /// Creates a caller with all permissions and no client address. Used for operations that the node starts itself,
     /// and as the template for requests forwarded by another node.
     pub fn internal(timeout: Duration) -> Self {

@@ -17,6 +17,7 @@
 //!
 //! * A statement never runs outside the transaction that its token identifies. If that transaction has ended, the
 //!   statement fails.
+//! * Only the user who began a transaction can use its token.
 //! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
 //!   for as long as the cluster stores that key (invariant D9).
 
@@ -30,7 +31,8 @@ use std::{fmt, mem};
 use auth::Permission;
 use command::entry::AbortTransaction;
 use command::request::{
-    ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementResult,
+    ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementDescription,
+    StatementResult,
 };
 use command::rows::RowEncoder;
 use net::BoxFuture;
@@ -38,6 +40,7 @@ use store::error::WriteOutcome;
 use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};
 use tokio::time::Instant;
 use tracing::debug;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::error::{Error, FailureKind};
 use crate::operation::{Operation, OperationResponse};
@@ -56,17 +59,17 @@ const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for determining the outcome of a COMMIT by appending an abort entry to the log.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Identifies a transaction. The client sends the token with each request. Any client that has the token and the
-/// required permission can use the transaction, so the token contains an unguessable random ID.
+/// Identifies a transaction. The client sends the token with each request. Several clients can connect as the same
+/// user, so the token contains an unguessable ID with 95 random bits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct TransactionToken {
     /// The node that owns the transaction.
     #[prost(fixed64, tag = "1")]
     pub node: u64,
-    /// The high 64 bits of the random ID.
+    /// The high 64 bits of the ID, which are random.
     #[prost(fixed64, tag = "2")]
     high: u64,
-    /// The low 64 bits of the random ID. The lowest bit is set if the transaction is read-only.
+    /// The low 64 bits of the ID: the [`user_tag`], 31 random bits, and a bit that is set if the transaction is read-only.
     #[prost(fixed64, tag = "3")]
     low: u64,
     /// A log index that precedes the transaction's COMMIT. The outcome of the COMMIT can be determined only as long as
@@ -166,6 +169,17 @@ impl SessionMode {
     }
 }
 
+impl From<sql::BeginMode> for SessionMode {
+    fn from(mode: sql::BeginMode) -> Self {
+        match mode {
+            sql::BeginMode::Deferred => Self::Deferred,
+            sql::BeginMode::Immediate => Self::Write,
+            sql::BeginMode::Concurrent => Self::Concurrent,
+            sql::BeginMode::ReadOnly => Self::Read,
+        }
+    }
+}
+
 impl From<SessionMode> for transaction::TransactionMode {
     fn from(mode: SessionMode) -> Self {
         match mode {
@@ -217,10 +231,21 @@ pub struct TransactionStatements {
     /// The statements.
     #[prost(message, repeated, tag = "2")]
     pub statements: Vec<Statement>,
-    /// Whether the statements follow the rules of `/db/execute` or `/db/request`, which determines the form of the
-    /// results.
+    /// The endpoint whose rules the statements follow, which determines the form of the results.
     #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
+    /// A statement to describe. If present, no statements are run.
+    #[prost(string, optional, tag = "12")]
+    pub describe: Option<String>,
+    /// The limit on the execution time of these statements, in microseconds; 0 selects the server's default.
+    #[prost(uint64, tag = "20")]
+    pub db_timeout_us: u64,
+}
+
+impl TransactionStatements {
+    pub(crate) fn execution_timeout(&self) -> Option<Duration> {
+        (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us))
+    }
 }
 
 /// A request to commit or roll back a transaction.
@@ -237,7 +262,8 @@ pub struct EndTransaction {
 /// The response to a request within a transaction.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionReply {
-    /// The token for the next request. Earlier tokens for the same transaction remain valid.
+    /// The token for the next request. Earlier tokens for the same transaction remain valid. `None` if the transaction
+    /// has ended, e.g. because of `INSERT OR ROLLBACK`.
     #[prost(message, optional, tag = "1")]
     pub token: Option<TransactionToken>,
     /// The result of each statement, in order.
@@ -249,6 +275,10 @@ pub struct TransactionReply {
     /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` after the request.
     #[prost(message, optional, tag = "4")]
     pub counters: Option<SessionCounters>,
+    /// The description that [`TransactionStatements::describe`] requested. `None` if the description does not depend on
+    /// the transaction.
+    #[prost(message, optional, tag = "12")]
+    pub description: Option<StatementDescription>,
 }
 
 /// A node's open transactions, and the outcomes of recently finished transactions.
@@ -319,7 +349,7 @@ impl TransactionEnd {
     }
 }
 
-pub(crate) fn aborted_error(reason: &str) -> Error {
+fn aborted_error(reason: &str) -> Error {
     let text = format!("transaction has ended: {reason}");
     Error::new(FailureKind::TransactionAborted, text)
 }
@@ -481,8 +511,9 @@ impl Service {
         token: TransactionToken,
         statements: Vec<Statement>,
         kind: RequestKind,
+        db_timeout_us: u64,
     ) -> Result<Served<TransactionReply>, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         crate::sql::check_pragmas(&statements)?;
         crate::sql::check_no_row_conditions(
             &statements,
@@ -493,8 +524,47 @@ impl Service {
             token,
             statements,
             kind: kind.into(),
+            describe: None,
+            db_timeout_us,
         };
-        self.run_on_owner(caller, Operation::Transact(statements)).await
+        self.transact_on_owner(caller, statements).await
+    }
+
+    /// Describes `statement` against the schema that a transaction sees. Returns `None` if a reader can describe the
+    /// statement instead, e.g. because the transaction has not run a statement yet.
+    pub(crate) async fn describe_in_transaction(
+        &self,
+        caller: &Caller,
+        token: TransactionToken,
+        statement: &str,
+    ) -> Result<Option<StatementDescription>, Error> {
+        authorize_token(caller, token)?;
+        let request = TransactionStatements {
+            token,
+            describe: Some(statement.to_owned()),
+            ..TransactionStatements::default()
+        };
+        Ok(self.transact_on_owner(caller, request).await?.response.description)
+    }
+
+    /// Runs `request` on the node that owns its transaction. If that node has failed, restarted or left the cluster,
+    /// aborts the transaction through the log, so that the client receives the same error in each case.
+    async fn transact_on_owner(
+        &self,
+        caller: &Caller,
+        request: TransactionStatements,
+    ) -> Result<Served<TransactionReply>, Error> {
+        let token = request.token;
+        match self.run_on_owner(caller, Operation::Transact(request)).await {
+            Err(lost) if lost.kind() == FailureKind::Unknown => {
+                Err(match self.abort_through_log(caller, token).await {
+                    Ok(_) => aborted_error(&lost.message),
+                    Err(committed) if committed.kind() == FailureKind::TransactionCommitted => committed,
+                    Err(_) => lost,
+                })
+            }
+            served => served,
+        }
     }
 
     /// Commits a transaction. A retry on any node returns the same outcome, for as long as the cluster stores the
@@ -506,7 +576,7 @@ impl Service {
     /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
     /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         let end = EndTransaction { token, is_commit: true };
         // Give the node that owns the transaction only half of the timeout. If it does not respond, the other half
         // remains for determining the outcome with `resolve_outcome`.
@@ -534,7 +604,7 @@ impl Service {
     /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
     /// its outcome cannot be determined yet.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        authorize_transaction(caller, token.required_permission())?;
+        authorize_token(caller, token)?;
         let end = EndTransaction {
             token,
             is_commit: false,
@@ -557,7 +627,7 @@ impl Service {
     async fn resolve_outcome(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         if is_read_only(token.id()) {
             // A read-only transaction has no log entry, and read-only users must not be able to append one.
-            return Err(not_open_error(None));
+            return Err(aborted_error("its node is unavailable or has restarted"));
         }
         let caller = Caller {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
@@ -635,11 +705,14 @@ impl Service {
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
+        // `generate_load_id` is used here only as a source of random numbers.
+        let (high, low) = (node.generate_load_id(), node.generate_load_id());
         let token = TransactionToken {
             node: node.peer().id.0,
-            // `generate_load_id` is used here only as a source of random numbers.
-            high: node.generate_load_id(),
-            low: node.generate_load_id() << 1 | u64::from(begin.mode() == SessionMode::Read),
+            high,
+            low: user_tag(caller, high) << 32
+                | (low << 1 & u64::from(u32::MAX))
+                | u64::from(begin.mode() == SessionMode::Read),
             since_index: node.applied(),
         };
         if self.0.sessions.insert(token.id(), transaction) {
@@ -665,30 +738,38 @@ impl Service {
         let Some(transaction) = guard.as_mut() else {
             return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
         };
-        let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
-        match running.await {
-            Ok(results) => {
-                session.reset_idle_timer();
-                let mut token = request.token;
-                token.since_index = backend.node.applied();
-                Ok(TransactionReply {
-                    token: Some(token),
-                    results,
-                    counters: Some(transaction.counters()),
-                    index: 0,
-                })
+        let mut reply = TransactionReply::default();
+        let ran = match &request.describe {
+            Some(statement) => match transaction.describe(statement.clone()).await {
+                Ok(described) => described.transpose().map_err(Error::from),
+                Err(error) => Err(error.into()),
             }
-            Err(error) => {
-                session.reset_idle_timer();
-                let is_aborted = transaction.abort_reason().is_some();
-                let error = Error::from(error);
-                if is_aborted || is_rolled_back(&error) {
-                    guard.take();
-                    self.0.sessions.record_end(id, TransactionEnd::Failed(error.clone()));
-                }
-                Err(error)
+            .map(|description| reply.description = description),
+            None => {
+                transaction.set_execution_timeout(request.execution_timeout());
+                let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
+                let results = running.await.map_err(Error::from);
+                results.map(|results| reply.results = results)
             }
-        }
+        };
+        session.reset_idle_timer();
+        reply.counters = Some(transaction.counters());
+        let end_error = match (&ran, transaction.abort_reason()) {
+            (Err(error), _) if is_rolled_back(error) => error.clone(),
+            (_, Some(reason)) => aborted_error(&reason),
+            (_, None) => {
+                reply.token = Some(TransactionToken {
+                    since_index: backend.node.applied(),
+                    ..request.token
+                });
+                return ran.map(|()| reply);
+            }
+        };
+        guard.take();
+        self.0
+            .sessions
+            .record_end(id, TransactionEnd::Failed(end_error.clone()));
+        ran.map(|()| reply).map_err(|_| end_error)
     }
 
     /// Commits a transaction that this node owns. The future is boxed because it is recursive: if this node is not the
@@ -816,6 +897,22 @@ fn authorize_transaction(caller: &Caller, permission: Permission) -> Result<(), 
     Ok(())
 }
 
+/// Checks that `caller` began the transaction of `token`, and still has the permission that it requires.
+fn authorize_token(caller: &Caller, token: TransactionToken) -> Result<(), Error> {
+    authorize_transaction(caller, token.required_permission())?;
+    if token.low >> 32 != user_tag(caller, token.high) {
+        let text = "the transaction token is invalid or belongs to another user";
+        return Err(Error::new(FailureKind::Unauthorized, text));
+    }
+    Ok(())
+}
+
+/// Returns the 32 bits of a transaction ID that identify its user. Any node can check them, even after the owner has
+/// forgotten the transaction. They need no signature, because an ID with other bits identifies another transaction.
+fn user_tag(caller: &Caller, salt: u64) -> u64 {
+    xxh3_64_with_seed(caller.identity.name().unwrap_or_default().as_bytes(), salt) >> 32
+}
+
 /// Returns whether the error guarantees that the transaction had no effect.
 fn is_rolled_back(error: &Error) -> bool {
     matches!(
@@ -853,7 +950,8 @@ async fn lock_transaction<'s>(
 fn not_open_error(end: Option<TransactionEnd>) -> Error {
     match end {
         Some(end) => end.into_error(),
-        None => aborted_error(
+        None => Error::new(
+            FailureKind::Unknown,
             "the node that owned the transaction has restarted, or the transaction ended so long ago that its \
              outcome is no longer cached",
         ),

@@ -9,7 +9,7 @@ use cluster::message::{
 use cluster::secret::SecretRecord;
 use command::entry::{
     AbortTransaction, ClusterSettings, Command, CommandAction, ExtensionId, LoadChunk, LoadEntry, LoadFormat,
-    SettingsChange, SkipEntry, TransactionCommit, TransactionStatement,
+    SettingsChange, TransactionCommit, TransactionStatement,
 };
 use command::request::{
     Cell, ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row,
@@ -413,6 +413,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
 
 fn sample_operations() -> impl Iterator<Item = Operation> {
     let sql = SqlRequest {
+        client_id: 9,
         statements: sample_statements(),
         atomic: true,
         key: Some(make_idempotency_key(KeyOrigin::Forward(ForwardKey {
@@ -432,6 +433,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         qualify_columns: true,
         timings: true,
         application_tables: true,
+        session: None,
     };
     let load = operation::FinishLoadRequest {
         load_id: 5,
@@ -463,7 +465,6 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
             bytes: "piece".into(),
         }),
         Operation::Load(load),
-        Operation::Skip(operation::SkipRequest { index: 4, force: false }),
         Operation::ChangeSettings(sample_settings_change()),
     ]
     .into_iter()
@@ -516,13 +517,13 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         kind: RequestKind::Request.into(),
         clock_us: -1,
         seed: 5,
-        steps_max: 100,
         key: Some(make_idempotency_key(KeyOrigin::Client(ClientKey {
             key: "k".to_owned(),
             body_hash: 3,
             ..ClientKey::default()
         }))),
         application_tables: false,
+        session: None,
     };
     let load = LoadEntry {
         load_id: 5,
@@ -535,7 +536,6 @@ fn sample_commands() -> impl Iterator<Item = Command> {
     let actions = [
         None,
         Some(CommandAction::Write(write)),
-        Some(CommandAction::Skip(SkipEntry { index: 4 })),
         Some(CommandAction::Settings(sample_settings())),
         Some(CommandAction::Chunk(LoadChunk {
             load_id: 5,

@@ -15,8 +15,8 @@
 //! A virtual table appears as the shadow tables in which it stores its data. TEMP tables are not captured.
 //!
 //! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
-//! hook installed, SQLite deletes rows one by one instead of truncating a table, so the same DELETE uses more of its VM
-//! step budget.
+//! hook installed, SQLite deletes rows one by one instead of truncating a table, which can leave a different page
+//! layout.
 
 use std::collections::HashMap;
 use std::io::{self, Read};

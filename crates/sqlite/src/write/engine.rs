@@ -29,9 +29,10 @@ use crate::check::{self, CheckDepth};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
-use crate::write::authorizer::{EnabledSettings, Setting};
-use crate::write::budget::WriteBudget;
+use crate::opened_tables::TableNames;
+use crate::write::authorizer::{self, EnabledSettings, Setting};
 use crate::write::changes::RowChanges;
+use crate::write::interrupt::Interrupt;
 use crate::{disk, limits, system_tables};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
@@ -53,12 +54,7 @@ const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) 
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
 /// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
-const INTERNAL_PRAGMA_TABLES: [&str; 4] = [
-    "pragma_foreign_key_list",
-    "pragma_quick_check",
-    "pragma_table_list",
-    "pragma_table_xinfo",
-];
+const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
 /// `CREATE TABLE` statements by table name.
 pub(crate) type TableDefinitions = BTreeMap<String, String>;
@@ -80,8 +76,20 @@ impl<'a> Engine<'a> {
         &self,
         sql: &'q str,
     ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
+        // Statements that are too short to reach the progress handler must not prolong an interrupted request.
+        if self.context.interrupt.is_requested() {
+            return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
+        }
         self.context.begin_prepare();
-        let prepared = self.cached_connection.prepare(sql);
+        let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
+            if let Some(statement) = statement
+                .as_mut()
+                .filter(|_| self.context.has_flags(StatementFlags::SELECT))
+            {
+                self.authorize_opened_tables(statement)?;
+            }
+            Ok((statement, tail))
+        });
         let flags = self.context.end_prepare();
         let (statement, tail) = prepared?;
         let Some(mut statement) = statement else {
@@ -111,6 +119,21 @@ impl<'a> Engine<'a> {
             }
         };
         Ok((Some(statement), flags, tail))
+    }
+
+    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>) -> Result<(), SqlError> {
+        let protected_tables = self.context.protected_tables.lock();
+        for table in protected_tables.opened_by(statement)?.names {
+            if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
+                statement.exclude_from_cache();
+                return Err(SqlError {
+                    is_prepare_error: true,
+                    ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Runs an internal statement that is not expected to fail.
@@ -327,6 +350,11 @@ impl<'a> Engine<'a> {
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.row_changes.invalidate_columns();
+        *self.context.protected_tables.lock() = self.with_internal("read the schema", |cached_connection| {
+            let is_protected =
+                |name: &str| system_tables::is_system_table(name) || system_tables::is_application_table(name);
+            TableNames::load(cached_connection, is_protected, &authorizer::MODULE_PRAGMA_TABLES)
+        })?;
         let mut found = VirtualTables::default();
         self.with_internal("read the schema", |cached_connection| {
             system_tables::for_each_row(cached_connection, SELECT_VIRTUAL_TABLES, &[], |row| {
@@ -472,16 +500,14 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Starts counting the VM steps of a user statement and makes it interruptible.
-    pub(crate) fn begin_statement(&self, flags: StatementFlags) {
-        self.context.budget.begin_statement(flags);
-        self.context.budget.interrupt.attach(self.connection());
+    /// Makes the user statement that is about to run interruptible.
+    pub(crate) fn begin_statement(&self) {
+        self.context.interrupt.attach(self.connection());
     }
 
-    /// Stops counting VM steps and disables interrupts.
+    /// Disables interrupts.
     pub(crate) fn end_statement(&self) {
-        self.context.budget.end_statement();
-        self.context.budget.interrupt.detach();
+        self.context.interrupt.detach();
     }
 
     /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
@@ -508,9 +534,12 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Fails if the VFS or the allocator recorded a failure, the database is corrupt, or another process has locked the
-    /// database.
+    /// database. Returns [`Error::Interrupted`] after an [`Interrupt`], whatever SQLite has reported.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
+        if self.context.interrupt.is_requested() {
+            return Err(Error::Interrupted);
+        }
         match error.primary_code() {
             ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::NodeFailure {
                 what: "run a statement".to_owned(),
@@ -583,7 +612,7 @@ impl VirtualTables {
 }
 
 /// State shared between a writer and the authorizer, SQL functions and hooks on the writer's connection. The state
-/// includes the current log entry's random number generator, counters and budget, and the flags of the statement being
+/// includes the current log entry's random number generator and counters, and the flags of the statement being
 /// prepared.
 ///
 /// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
@@ -615,10 +644,11 @@ pub(crate) struct WriterContext {
     /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
     virtual_tables: Mutex<VirtualTables>,
+    /// The tables that user statements may be forbidden to open.
+    protected_tables: Mutex<TableNames>,
     /// Number of WAL frames after the last commit.
     pub(crate) wal_frames: AtomicU32,
-    /// The resource budget of the current entry.
-    pub(crate) budget: WriteBudget,
+    pub(crate) interrupt: Interrupt,
     random: Mutex<ChaCha8Rng>,
     /// The replicated value of `changes()` at the start of the running statement.
     pub(crate) changes: AtomicI64,
@@ -631,8 +661,6 @@ pub(crate) struct WriterContext {
     pub(crate) dropped_table: DroppedTable,
     /// Row changes captured from the current entry.
     pub(crate) row_changes: RowChanges,
-    /// Set while the preupdate hook charges the size of modified rows to the byte budget.
-    pub(crate) counts_bytes: AtomicBool,
     /// Whether the current entry may access the `quorlite run` tables.
     pub(crate) allows_application_tables: AtomicBool,
 }
@@ -644,14 +672,6 @@ pub(crate) struct DroppedTable {
     name: Mutex<Vec<u8>>,
     is_counting: AtomicBool,
     rows: AtomicI64,
-}
-
-/// The state of an entry's random number generator and its remaining step budget, saved so that a retry of the entry
-/// can resume from the same state.
-pub(crate) struct ResourceUsage {
-    /// Number of words consumed from the entry's random stream.
-    random_words: u128,
-    ticks_left: u64,
 }
 
 /// Properties of a statement, collected by the authorizer while the statement is prepared.
@@ -674,8 +694,8 @@ impl StatementFlags {
     pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
     /// The statement may add a foreign key to the schema.
     pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
-    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. The user cannot split such a
-    /// statement into smaller batches, so the write budget does not apply. CREATE TABLE is excluded because `CREATE
+    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
+    /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
     /// TABLE … AS` runs an arbitrary query.
     pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
     /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
@@ -695,9 +715,6 @@ impl StatementFlags {
     pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
     /// The statement is DROP TABLE.
     pub(crate) const DROP_TABLE: Self = Self(1 << 15);
-    /// The statement may fire a trigger that deletes rows. SQLite may then truncate a table without calling any hook,
-    /// so the deleted bytes cannot be counted.
-    pub(crate) const TRIGGER_DELETES: Self = Self(1 << 16);
     /// The statement is CREATE VIEW.
     pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
     /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
@@ -710,25 +727,14 @@ impl StatementFlags {
     pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
     /// The statement changes the TEMP schema instead of the main schema.
     pub(crate) const TEMP: Self = Self(1 << 22);
+    /// The statement or one of its triggers contains a query, and can therefore contain a join.
+    pub(crate) const SELECT: Self = Self(1 << 23);
+    /// The statement is CREATE TRIGGER.
+    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
         self.0 & other.0 == other.0
-    }
-
-    /// Returns whether the statement is subject to the step budget.
-    ///
-    /// Statements on virtual tables are exempt, because modules run nested statements whose step counters start at
-    /// different values on each replica. Statements with [`Self::UNSPLITTABLE_DDL`], such as CREATE INDEX, are exempt
-    /// because users cannot split them into smaller writes.
-    pub(crate) fn has_step_budget(self) -> bool {
-        !self.has(Self::VIRTUAL) && !self.has(Self::UNSPLITTABLE_DDL)
-    }
-
-    /// Returns whether the statement is subject to the byte budget.
-    pub(crate) fn has_byte_budget(self) -> bool {
-        let is_excluded = self.has_any(Self::SCHEMA.union(Self::TRIGGER_DELETES).union(Self::UNSPLITTABLE_DDL));
-        self.has(Self::DML) && !is_excluded
     }
 
     pub(crate) const fn union(self, other: Self) -> Self {
@@ -774,15 +780,15 @@ impl WriterContext {
             has_deferred_foreign_keys: AtomicBool::new(false),
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
+            protected_tables: Mutex::default(),
             wal_frames: AtomicU32::new(0),
-            budget: WriteBudget::default(),
+            interrupt: Interrupt::default(),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
             changes: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),
             max_rowid_used: AtomicBool::new(false),
             dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
-            counts_bytes: AtomicBool::new(false),
             allows_application_tables: AtomicBool::new(false),
         }
     }
@@ -802,8 +808,7 @@ impl WriterContext {
 
     /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
     pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
-        let is_internal_pragma = INTERNAL_PRAGMA_TABLES
-            .iter()
+        let is_internal_pragma = (INTERNAL_PRAGMA_TABLES.iter().chain(&authorizer::MODULE_PRAGMA_TABLES))
             .any(|table| name.eq_ignore_ascii_case(table));
         is_internal_pragma || system_tables::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
     }
@@ -885,18 +890,14 @@ impl WriterContext {
         }
     }
 
-    /// Returns the entry's position in its random stream and its remaining step budget.
-    pub(crate) fn usage(&self) -> ResourceUsage {
-        ResourceUsage {
-            random_words: self.random.lock().get_word_pos(),
-            ticks_left: self.budget.ticks_left(),
-        }
+    /// Returns the number of words consumed from the entry's random stream.
+    pub(crate) fn random_position(&self) -> u128 {
+        self.random.lock().get_word_pos()
     }
 
-    /// Restores the usage saved by an earlier attempt to run the entry.
-    pub(crate) fn restore_usage(&self, usage: &ResourceUsage) {
-        self.random.lock().set_word_pos(usage.random_words);
-        self.budget.set_ticks_left(usage.ticks_left);
+    /// Resumes the random stream where an earlier attempt to run the entry left it.
+    pub(crate) fn set_random_position(&self, position: u128) {
+        self.random.lock().set_word_pos(position);
     }
 
     /// Fills `bytes` from the entry's random stream.

@@ -29,9 +29,10 @@ use std::time::Instant;
 
 use command::fault;
 use command::request::{
-    OutcomeKind, RequestKind, Row, Statement as Text, StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
+    OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
+    WriteReply, WriteRequest,
 };
-use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
+use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -40,7 +41,7 @@ use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::authorizer::EnabledSettings;
-use crate::write::engine::{Engine, ResourceUsage, StatementFlags};
+use crate::write::engine::{Engine, StatementFlags};
 use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
 use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
 use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
@@ -110,7 +111,8 @@ pub struct RetryState {
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
     counters: ChangeCounters,
-    usage: ResourceUsage,
+    /// Number of words consumed from the entry's random stream.
+    random_position: u128,
     settings: EnabledSettings,
 }
 
@@ -149,11 +151,6 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
-    /// Whether the byte budget and the time limit apply. False when loading a dump.
-    pub(crate) has_byte_and_time_limits: bool,
-    /// Set when a statement's WAL writes reach half of its byte limit. WAL size is only an estimate, so the entry must
-    /// then be retried with exact byte counting.
-    needs_byte_count: bool,
     /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
     /// the whole schema. See [`SqlLimits::schema_bytes_max`].
     pub(super) schema_bytes_left: u64,
@@ -243,8 +240,8 @@ pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
 pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
 impl<'a> EntryExecutor<'a> {
-    /// Prepares to execute `request`: seeds the random number generator, sets the write budget, and restores the
-    /// counters left by the previous entry.
+    /// Prepares to execute `request`: seeds the random number generator, and restores the counters of the request's
+    /// session, or else the counters left by the previous entry.
     pub(crate) fn new(
         engine: Engine<'a>,
         state: &'a mut ReplicaState,
@@ -258,15 +255,17 @@ impl<'a> EntryExecutor<'a> {
         engine.context.max_rowid_used.store(false, Relaxed);
         let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
-        let steps = match request.steps_max {
-            0 => limits.steps_max,
-            steps => steps,
-        };
-        engine.context.budget.begin_write(steps, limits.stored_bytes_max);
-        let counters = ChangeCounters {
-            last_rowid: state.last_rowid,
-            changes: state.changes,
-            total_changes: state.total_changes,
+        let counters = match request.session {
+            Some(session) => ChangeCounters {
+                last_rowid: session.counters.last_insert_rowid,
+                changes: session.counters.changes,
+                total_changes: session.counters.total_changes,
+            },
+            None => ChangeCounters {
+                last_rowid: state.last_rowid,
+                changes: state.changes,
+                total_changes: state.total_changes,
+            },
         };
         let mut executor = Self {
             engine,
@@ -281,8 +280,6 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
-            has_byte_and_time_limits: true,
-            needs_byte_count: false,
             schema_bytes_left: limits.schema_bytes_max,
             state,
         };
@@ -399,7 +396,7 @@ impl<'a> EntryExecutor<'a> {
         self.effect_hash.add_error(code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
-        self.engine.context.restore_usage(&unit_result.usage);
+        self.engine.context.set_random_position(unit_result.random_position);
         self.engine.apply_settings(unit_result.settings)
     }
 
@@ -420,17 +417,30 @@ impl<'a> EntryExecutor<'a> {
                 failure.into_outcome()
             }
         };
-        self.outcomes.push(make_timed_result(kind, started_at));
+        self.outcomes.push(self.make_result(kind, started_at));
     }
 
     /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
     fn capture_rolled_back_unit(&self, result: StatementOutcome, started_at: Instant) -> RolledBackUnit {
         let kind = result.map_or_else(StatementFailure::into_outcome, |output| output.outcome);
         RolledBackUnit {
-            outcome: make_timed_result(kind, started_at),
+            outcome: self.make_result(kind, started_at),
             counters: self.counters(),
-            usage: self.engine.context.usage(),
+            random_position: self.engine.context.random_position(),
             settings: self.engine.context.settings(),
+        }
+    }
+
+    fn make_result(&self, kind: OutcomeKind, started_at: Instant) -> StatementResult {
+        let counters = self.request.session.map(|_| self.counters());
+        StatementResult {
+            kind: Some(kind),
+            elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
+            counters: counters.map(|counters| SessionCounters {
+                last_insert_rowid: counters.last_rowid,
+                changes: counters.changes,
+                total_changes: counters.total_changes,
+            }),
         }
     }
 
@@ -450,8 +460,11 @@ impl<'a> EntryExecutor<'a> {
         self.engine.context.total_changes_offset.store(offset, Relaxed);
     }
 
-    /// Saves the counters in the replicated state for the next entry.
+    /// Saves the counters in the replicated state for the next entry, unless they belong to a session.
     pub(crate) fn store_counters(&mut self) {
+        if self.request.session.is_some() {
+            return;
+        }
         let counters = self.counters();
         self.state.last_rowid = counters.last_rowid;
         self.state.changes = counters.changes;
@@ -469,9 +482,6 @@ impl<'a> EntryExecutor<'a> {
         self.reply_truncated = false;
         self.changed_rows = 0;
         let mut result = self.run_statements(text, &mut savepoint)?;
-        if self.needs_byte_count {
-            return Ok(UnitOutcome::NeedsSavepoints);
-        }
         if result.is_err() && self.engine.is_rolled_back() {
             return Ok(UnitOutcome::RolledBack(Box::new(
                 self.capture_rolled_back_unit(result, started_at),
@@ -481,17 +491,18 @@ impl<'a> EntryExecutor<'a> {
             Ok(_) => self.validate_success(savepoint.flags, in_savepoint)?,
             Err(_) => self.validate_partial_write(in_savepoint),
         };
-        // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes.
-        // Without a savepoint, the only way to revert them is to roll back the batch and retry.
+        // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes. A
+        // failed statement may also have left rows behind; see `keeps_changes`. Without a savepoint, the only way to
+        // revert them is to roll back the batch and retry.
+        let keeps_changes = self.keeps_changes(&result, savepoint.flags);
+        let is_dml = savepoint.flags.has(StatementFlags::DML) && !savepoint.flags.has(StatementFlags::SCHEMA);
         let has_no_savepoint =
             self.savepoint_policy == SavepointPolicy::AsNeeded && !in_savepoint && !savepoint.is_open;
-        if has_no_savepoint && (violation.is_some() || self.reply_truncated) {
+        if has_no_savepoint && (violation.is_some() || self.reply_truncated || is_dml && !keeps_changes) {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
         if savepoint.is_open {
-            let keeps_changes =
-                self.keeps_changes(&result, savepoint.flags) && (result.is_ok() || !savepoint.is_multi_statement);
-            if !keeps_changes || violation.is_some() {
+            if !keeps_changes || result.is_err() && savepoint.is_multi_statement || violation.is_some() {
                 self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
@@ -527,11 +538,16 @@ impl<'a> EntryExecutor<'a> {
 
     /// Returns whether the changes of a statement with `flags` remain after `outcome`.
     ///
-    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After any other error SQLite has
-    /// already reverted the statement, except for changes that a virtual table did not roll back.
+    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After a constraint violation,
+    /// SQLite has already reverted what must not be kept. Any other error needs a savepoint: inside a transaction,
+    /// SQLite reverts a statement only if it anticipated the failure, which it does not for an error from `json_each`
+    /// or a wrong type in a STRICT table.
     pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
         let may_keep_rows = |failure: &StatementFailure| {
-            failure.error.primary_code() == SQLITE_CONSTRAINT && !flags.has(StatementFlags::SCHEMA)
+            let error = &failure.error;
+            error.primary_code() == SQLITE_CONSTRAINT
+                && error.code != SQLITE_CONSTRAINT_DATATYPE
+                && !flags.has(StatementFlags::SCHEMA)
         };
         !self.reply_truncated && outcome.as_ref().err().is_none_or(may_keep_rows)
     }
@@ -559,14 +575,6 @@ impl<'a> EntryExecutor<'a> {
         output
     }
 
-    /// Starts counting a statement's VM steps. Statements in a dump have no time limit.
-    fn begin_statement(&self, flags: StatementFlags) {
-        self.engine.begin_statement(flags);
-        if !self.has_byte_and_time_limits {
-            self.engine.context.budget.interrupt.set_entry_us_max(0);
-        }
-    }
-
     /// Binds one statement and steps it to completion.
     pub(super) fn run_statement(
         &mut self,
@@ -589,22 +597,14 @@ impl<'a> EntryExecutor<'a> {
         let has_columns = statement.column_count() > 0;
         let collects_rows = match self.kind {
             RequestKind::Execute => is_dml && has_columns,
-            RequestKind::Request => has_columns,
+            RequestKind::Request | RequestKind::Query => has_columns,
         };
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        // A cached statement keeps its step count from earlier executions, and that count differs between replicas.
-        // Reset the count so that the step limit is deterministic (invariant D3).
+        // A cached statement keeps its step count from earlier executions.
         execution.reset_steps();
-        let budget = &self.engine.context.budget;
-        let has_byte_limit = self.has_byte_and_time_limits && flags.has_byte_budget();
-        self.begin_statement(flags);
-        match self.savepoint_policy {
-            _ if !has_byte_limit => {}
-            SavepointPolicy::AsNeeded => budget.watch_wal(),
-            SavepointPolicy::Always => connection::set_byte_counting(self.engine.connection(), context, true),
-        }
+        self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let step_result = loop {
             match execution.step() {
@@ -621,10 +621,6 @@ impl<'a> EntryExecutor<'a> {
             }
         };
         self.engine.end_statement();
-        self.needs_byte_count |= budget.stop_watching_wal();
-        if has_byte_limit && self.savepoint_policy == SavepointPolicy::Always {
-            connection::set_byte_counting(self.engine.connection(), context, false);
-        }
         let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
         let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
         self.reply_truncated |= columns_result.is_err();
@@ -648,10 +644,10 @@ impl<'a> EntryExecutor<'a> {
     fn build_outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
         match (rows, self.kind) {
             (Some(rows), _) => OutcomeKind::Rows(rows.into_result_set(None)),
-            (None, RequestKind::Request) if readonly => {
+            (None, RequestKind::Request | RequestKind::Query) if readonly => {
                 OutcomeKind::Rows(CollectedRows::default().into_result_set(None))
             }
-            (None, RequestKind::Request | RequestKind::Execute) => OutcomeKind::Changes(WriteCounters {
+            (None, _) => OutcomeKind::Changes(WriteCounters {
                 last_insert_id: self.engine.last_rowid(),
                 rows_affected: self.changes,
             }),
@@ -659,23 +655,14 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Returns the outer error if `failure` is a node failure, such as a disk error (invariant D4). Otherwise returns
-    /// the statement's error, with a more specific message if the authorizer or a limit caused the failure.
+    /// the statement's error, with a more specific message if the authorizer caused the failure.
     pub(super) fn classify_failure(&mut self, mut failure: StatementFailure) -> Result<StatementOutcome, Error> {
         self.engine.check_node_failure(&failure.error)?;
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
             failure.error.message = reason.to_owned();
-        } else if matches!(failure.error.primary_code(), SQLITE_INTERRUPT | SQLITE_NOMEM)
-            && let Some(reason) = self.exceeded_limit()
-        {
-            failure.error.message = reason.to_owned();
         }
         Ok(Err(failure))
-    }
-
-    /// Returns an error message if the last statement exceeded its step, byte or large-value limit.
-    pub(super) fn exceeded_limit(&self) -> Option<&'static str> {
-        self.engine.context.budget.exceeded_limit(self.request.steps_max)
     }
 
     /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
@@ -699,9 +686,6 @@ impl<'a> EntryExecutor<'a> {
         in_savepoint: bool,
     ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
-        if let Some(reason) = self.exceeded_limit() {
-            return Ok(Some(SqlError::with_code(SQLITE_INTERRUPT, reason)));
-        }
         if context.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
@@ -780,13 +764,6 @@ impl<'a> EntryExecutor<'a> {
 pub(crate) fn local_random() -> u64 {
     use std::hash::BuildHasher as _;
     std::hash::RandomState::new().hash_one(0)
-}
-
-fn make_timed_result(kind: OutcomeKind, started_at: Instant) -> StatementResult {
-    StatementResult {
-        kind: Some(kind),
-        elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
-    }
 }
 
 impl StatementOutput {

@@ -4,12 +4,12 @@
 //! `script` loads an SQL dump, and `transaction` replays an interactive transaction. All three run their statements
 //! through the loop in `statement`.
 
-mod alter_column;
+pub(crate) mod alter_column;
 pub(crate) mod authorizer;
-pub(crate) mod budget;
 pub(crate) mod changes;
 pub(crate) mod engine;
 pub(crate) mod execute;
+pub(crate) mod interrupt;
 pub(crate) mod script;
 mod statement;
 pub(crate) mod transaction;

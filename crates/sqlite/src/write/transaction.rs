@@ -43,7 +43,6 @@ use crate::fork::ForkStatementResult;
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::authorizer::Setting;
-use crate::write::budget::{EXECUTE_TIMEOUT_MESSAGE, STEPS_PER_TICK};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
     ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
@@ -73,17 +72,6 @@ pub(crate) struct TimedStatement<'a> {
     pub(crate) kind: RequestKind,
     pub(crate) clock_us: i64,
     pub(crate) seed: u64,
-    /// VM step limit for this statement. If 0, a query is subject to the default step limit, and a write may use all of
-    /// the transaction's remaining step budget.
-    pub(crate) steps_max: u64,
-}
-
-/// The outcome of one statement in a transaction.
-pub(crate) struct TransactionStepOutcome {
-    /// The result for the client, with its digest and the information needed to replay the statement.
-    pub(crate) client_result: ForkStatementResult,
-    /// The error message of the limit that the statement exceeded, if any. The transaction must then be rolled back.
-    pub(crate) exceeded_limit: Option<&'static str>,
 }
 
 /// The state that a transaction keeps between statements.
@@ -92,9 +80,6 @@ pub(crate) struct TransactionRun {
     state: ReplicaState,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
-    steps_max: u64,
-    /// Remaining write budget in ticks of [`STEPS_PER_TICK`] steps, or `None` before the first statement.
-    ticks_left: Option<u64>,
     /// Total VM steps of all reads so far. See [`REPLAYED_READ_STEPS_MAX`].
     read_steps: u64,
     is_read_only: bool,
@@ -104,9 +89,6 @@ pub(crate) struct TransactionRun {
 #[derive(Default)]
 struct ExecutionSummary {
     is_read_only: bool,
-    /// Remaining budget for queries, in ticks. Queries are not charged to the write budget, because they are usually
-    /// not replayed.
-    query_ticks: u64,
     /// Set if the SQL string must be replayed during apply even if the database is unchanged, e.g. because it writes or
     /// changes a setting.
     must_replay: bool,
@@ -122,9 +104,8 @@ struct ExecutionSummary {
 }
 
 impl TransactionRun {
-    /// Creates the state of a transaction that has just begun. `steps_max` limits the total VM steps of all writes in
-    /// the transaction. Pass 0 to use the default limit.
-    pub(crate) fn new(counters: SessionCounters, steps_max: u64, is_read_only: bool) -> Self {
+    /// Creates the state of a transaction that has just begun.
+    pub(crate) fn new(counters: SessionCounters, is_read_only: bool) -> Self {
         Self {
             state: ReplicaState {
                 last_rowid: counters.last_insert_rowid,
@@ -133,8 +114,6 @@ impl TransactionRun {
                 ..ReplicaState::default()
             },
             flags: StatementFlags::default(),
-            steps_max,
-            ticks_left: None,
             read_steps: 0,
             is_read_only,
         }
@@ -159,38 +138,23 @@ impl TransactionRun {
         engine: Engine<'_>,
         limits: &SqlLimits,
         statement: &TimedStatement<'_>,
-    ) -> Result<TransactionStepOutcome, Error> {
+    ) -> Result<ForkStatementResult, Error> {
         let _clock = ClockGuard::bind(statement.clock_us);
         let started_at = Instant::now();
         let request = WriteRequest {
             kind: statement.kind.into(),
             seed: statement.seed,
-            steps_max: self.steps_max,
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
         (executor.flags, executor.is_in_transaction) = (self.flags, true);
-        let budget = &engine.context.budget;
-        let left = self.ticks_left.unwrap_or_else(|| budget.ticks_left());
-        let granted = match statement.steps_max {
-            0 => left,
-            steps => left.min(steps.div_ceil(STEPS_PER_TICK as u64)),
-        };
-        budget.set_ticks_left(granted);
-        let query_steps = match statement.steps_max {
-            0 => limits.steps_max,
-            steps => steps,
-        };
         let mut summary = ExecutionSummary {
-            is_read_only: self.is_read_only,
-            query_ticks: query_steps.div_ceil(STEPS_PER_TICK as u64),
+            is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             ..ExecutionSummary::default()
         };
         let outcome = executor.run_statements(statement.text, &mut summary)?;
-        let exceeded_limit = executor.exceeded_limit();
         executor.store_counters();
         self.flags = executor.flags;
-        self.ticks_left = Some(left - granted.saturating_sub(budget.ticks_left()));
         self.read_steps += summary.read_steps;
         let is_node_local = summary.is_node_local && outcome.is_ok();
         let mut result =
@@ -198,18 +162,14 @@ impl TransactionRun {
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
         let digest = result_digest(&result, &self.state, is_node_local);
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        let has_timed_out = statement.steps_max > 0 && budget.is_out_of_steps();
-        Ok(TransactionStepOutcome {
-            client_result: ForkStatementResult {
-                result,
-                digest,
-                can_skip: !summary.must_replay && !is_prepare_error,
-                requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
-                has_written: summary.has_written,
-                ended_transaction: engine.is_rolled_back(),
-                steps: summary.steps,
-            },
-            exceeded_limit: exceeded_limit.map(|limit| if has_timed_out { EXECUTE_TIMEOUT_MESSAGE } else { limit }),
+        Ok(ForkStatementResult {
+            result,
+            digest,
+            can_skip: !summary.must_replay && !is_prepare_error,
+            requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
+            has_written: summary.has_written,
+            ended_transaction: engine.is_rolled_back(),
+            steps: summary.steps,
         })
     }
 }
@@ -259,7 +219,6 @@ impl StatementScope for ExecutionSummary {
             executor.engine.run_internal(UNIT_SAVEPOINT.open)?;
         }
         self.total_changes_before = executor.engine.total_changes();
-        self.swap_query_budget(executor, info);
         Ok(None)
     }
 
@@ -270,14 +229,13 @@ impl StatementScope for ExecutionSummary {
         steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
-        self.swap_query_budget(executor, info);
         self.steps += u64::from(steps);
         self.read_steps += if info.is_read { u64::from(steps) } else { 0 };
         // Even a SELECT can write, through a function or a virtual table.
         let has_changed = executor.engine.total_changes() != self.total_changes_before;
         self.must_replay |= has_changed;
         self.has_written |= has_changed;
-        if executor.engine.is_rolled_back() || executor.exceeded_limit().is_some() {
+        if executor.engine.is_rolled_back() {
             return Ok(outcome);
         }
         let violation = match &outcome {
@@ -343,14 +301,6 @@ impl ExecutionSummary {
         self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
         self.requires_unchanged |= self.is_node_local;
     }
-
-    /// Exchanges the write budget with the budget for queries, before and after a query runs.
-    fn swap_query_budget(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo) {
-        if is_query(info) {
-            let budget = &executor.engine.context.budget;
-            budget.set_ticks_left(std::mem::replace(&mut self.query_ticks, budget.ticks_left()));
-        }
-    }
 }
 
 /// The outcome of replaying an interactive transaction.
@@ -394,7 +344,7 @@ impl DatabaseWriter {
             changes: transaction.changes,
             total_changes: transaction.total_changes,
         };
-        let mut run = TransactionRun::new(before, transaction.steps_max, false);
+        let mut run = TransactionRun::new(before, false);
         let settings = self.settings();
         let engine = self.engine();
         engine.apply_settings(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
@@ -431,7 +381,9 @@ impl DatabaseWriter {
             state.last_rowid = after.last_insert_rowid;
             state.changes = after.changes;
         }
-        state.total_changes += after.total_changes - before.total_changes;
+        // The client supplies the initial counters, so they can have any value.
+        let added = after.total_changes.wrapping_sub(before.total_changes);
+        state.total_changes = state.total_changes.wrapping_add(added);
         let mut effect_hash = EffectHash::new(effect);
         effect_hash.add_changes(&WriteCounters {
             last_insert_id: after.last_insert_rowid,
@@ -509,18 +461,11 @@ impl TransactionRun {
                 kind: statement.kind(),
                 clock_us: statement.clock_us,
                 seed: statement.seed,
-                // If queries are being replayed, they took at most `REPLAYED_READ_STEPS_MAX` steps in the fork. A query
-                // that now takes twice that many steps must be reading different data, so stop it.
-                steps_max: if statement.can_skip {
-                    2 * REPLAYED_READ_STEPS_MAX
-                } else {
-                    0
-                },
             };
             let outcome = self.execute_sql(engine, limits, &timed)?;
-            let digest_matches = statement.digest == outcome.client_result.digest[..];
+            let digest_matches = statement.digest == outcome.digest[..];
             fault!(NoResultComparison, let digest_matches = true);
-            if outcome.client_result.ended_transaction || outcome.exceeded_limit.is_some() || !digest_matches {
+            if outcome.ended_transaction || !digest_matches {
                 return Ok(false);
             }
         }

@@ -100,11 +100,6 @@ impl Checkpoints {
         self.forks = Some(forks);
     }
 
-    /// Returns whether [`Self::advance`] has work to do.
-    pub(super) fn is_due(&self, writer: &DatabaseWriter) -> bool {
-        self.running_backfill.is_some() || writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)
-    }
-
     /// Returns whether the next [`Self::advance`] will copy WAL frames to the database file, which also makes those
     /// frames durable.
     pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {

@@ -1,6 +1,6 @@
 //! The reference implementation: runs log entries on a single plain SQLite connection.
 //!
-//! Unlike Quorlite, the reference has no batches, restarts or step budgets. An atomic request runs between BEGIN and
+//! Unlike Quorlite, the reference has no batches, restarts or timeouts. An atomic request runs between BEGIN and
 //! COMMIT. In a non-atomic request, each SQL string commits on its own, and any BEGIN or COMMIT in the string goes
 //! straight to SQLite. Settings are reset after each request, and counters such as `last_insert_rowid()` come from the
 //! connection. Statements that Quorlite forbids in a write never reach SQLite, and fail with [`REJECTED_PLACEHOLDER`].
@@ -71,7 +71,7 @@ pub enum EntryResult {
 /// A statement's error, and any rows that it returned before failing.
 struct StatementError {
     error: SqlError,
-    partial_rows: Option<ResultSet>,
+    partial_rows: Option<Box<ResultSet>>,
 }
 
 impl From<rusqlite::Error> for StatementError {
@@ -271,7 +271,7 @@ impl ReferenceDatabase {
         };
         match (ended, kind) {
             (Err(error), RequestKind::Request) if is_readonly && !rows.is_empty() => Err(StatementError {
-                partial_rows: Some(to_rows(statement, Some(error.clone()))),
+                partial_rows: Some(Box::new(to_rows(statement, Some(error.clone())))),
                 error,
             }),
             (Err(error), _) => Err(StatementError {
@@ -284,7 +284,7 @@ impl ReferenceDatabase {
             (Ok(()), RequestKind::Execute) if has_columns && !is_readonly => {
                 Ok(OutcomeKind::Rows(to_rows(statement, None)))
             }
-            (Ok(()), RequestKind::Request | RequestKind::Execute) => Ok(self.counters_result()),
+            (Ok(()), _) => Ok(self.counters_result()),
         }
     }
 
@@ -344,7 +344,7 @@ impl ReferenceDatabase {
     /// Returns the result of a statement that does nothing.
     fn empty_result(&self, kind: RequestKind) -> OutcomeKind {
         match kind {
-            RequestKind::Request => OutcomeKind::Rows(ResultSet::default()),
+            RequestKind::Request | RequestKind::Query => OutcomeKind::Rows(ResultSet::default()),
             RequestKind::Execute => self.counters_result(),
         }
     }
@@ -497,7 +497,7 @@ fn to_cell(value: ValueRef<'_>) -> Cell {
 
 fn error_outcome(error: StatementError) -> OutcomeKind {
     match error.partial_rows {
-        Some(rows) => OutcomeKind::Rows(rows),
+        Some(rows) => OutcomeKind::Rows(*rows),
         None => OutcomeKind::Error(error.error),
     }
 }

@@ -11,10 +11,11 @@ use std::ops::RangeInclusive;
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use command::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
-use sqlite::{DatabaseOptions, SqlLimits};
+use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
-use crate::apply::thread::InlineApplyPolicy;
+use crate::apply::open_batch::{BatchStep, Batching};
+use crate::apply::{Applier, EntryBody};
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
 const RANDOM_ENTRIES_PER_SCRIPT: usize = 160;
@@ -69,10 +70,7 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "SELECT changes(), total_changes(), last_insert_rowid()",
     "SELECT group_concat(id) FROM r WHERE x1>?",
     "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?00) INSERT INTO a(v) SELECT x FROM s",
-    // The target table must have no triggers that write to a virtual table. Such a write has no step budget, so this
-    // endless statement would never finish.
-    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s) INSERT INTO log SELECT x, x, x FROM s",
-    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?0000) SELECT max(x) FROM s",
+    "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?00) SELECT max(x) FROM s",
     "UPDATE a SET v=v+1 WHERE v BETWEEN ? AND ?0",
     "DELETE FROM a",
     "CREATE TABLE IF NOT EXISTS x?(a UNIQUE, b AS (a+1))",
@@ -198,10 +196,6 @@ fn generate_script(seed: u64) -> Vec<Entry> {
 fn options_for_seed(seed: u64) -> DatabaseOptions {
     DatabaseOptions {
         foreign_keys: seed.is_multiple_of(2),
-        limits: SqlLimits {
-            steps_max: 60_000,
-            ..SqlLimits::default()
-        },
         ..DatabaseOptions::default()
     }
 }
@@ -223,14 +217,12 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
             fixture.applier().make_durable().unwrap();
         }
         let (batch, later) = rest.split_at((1 + random_below(&mut rng, batch_max)).min(rest.len()));
-        let inline = match batch_max > 1 {
-            true => {
-                fixture.applier().set_inline_policy(InlineApplyPolicy::Random(plan));
-                fixture.applier().try_apply_inline(batch).unwrap()
-            }
-            false => None,
-        };
-        let batch_replies = inline.unwrap_or_else(|| fixture.applier().apply(batch).unwrap());
+        if batch_max > 1 {
+            // A leader usually executes exactly the entries that are committed next, but not always.
+            let count = [0, batch.len(), random_below(&mut rng, rest.len())][random_below(&mut rng, 3)];
+            execute_ahead(fixture.applier(), &rest[..count]);
+        }
+        let batch_replies = fixture.applier().apply(batch).unwrap();
         assert_eq!(batch_replies.len(), batch.len());
         for (entry, reply) in batch.iter().zip(batch_replies) {
             replies.insert(entry.position.index, without_timings(reply));
@@ -243,6 +235,20 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
         content_hash: fixture.content_hash(),
         effects,
         replies,
+    }
+}
+
+/// Executes as many of `entries` as a leader could put in one batch, and leaves the transaction open.
+fn execute_ahead(applier: &mut Applier, entries: &[Entry]) {
+    for entry in entries {
+        if !matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
+            return;
+        }
+        match applier.execute_ahead(entry.clone(), i64::MAX).unwrap() {
+            BatchStep::Executed => {}
+            BatchStep::ExecutedLast => return,
+            BatchStep::NeedsEmptyBatch => return applier.discard_open_batch().unwrap(),
+        }
     }
 }
 
@@ -301,7 +307,6 @@ fn scripts_trigger_the_expected_errors() {
         "thirteen",
         "fourteen",
         "FOREIGN KEY",
-        "virtual machine steps",
         "UNIQUE",
         "no such table",
         "TEMP views",

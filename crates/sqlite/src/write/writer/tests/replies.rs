@@ -228,6 +228,8 @@ fn vacuum_must_be_the_only_statement_and_preserves_system_tables() {
         db.execute("VACUUM; SELECT 1"),
         "!cannot VACUUM from within a transaction"
     );
+    let endless = "VACUUM into (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c)";
+    assert!(db.execute(endless).starts_with("!ATTACH"));
     assert!(db.execute("VACUUM INTO '/tmp/never'").starts_with("!ATTACH"));
     assert_eq!(db.execute("INSERT INTO t VALUES(2)"), "2/1");
     assert_eq!(
@@ -382,5 +384,19 @@ fn long_error_messages_are_truncated() {
                 message.len()
             );
         }
+    }
+}
+
+/// SQLite opens no statement journal for these statements, so it does not revert their first rows by itself.
+#[test]
+fn statement_that_fails_unexpectedly_leaves_no_rows() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a INT) STRICT; CREATE TABLE src(j); INSERT INTO src VALUES('[1,2]'), ('oops')");
+    for sql in [
+        "INSERT INTO t SELECT value FROM src, json_each(src.j)",
+        "INSERT INTO t VALUES(1), ('x')",
+    ] {
+        assert!(db.execute(sql).starts_with('!'), "{sql}");
+        assert_eq!(db.request("SELECT a FROM t"), "[a: ]", "{sql}");
     }
 }
