@@ -1,7 +1,5 @@
 //! Dry runs, which return the results of a write request without changing the database.
 
-use std::time::Duration;
-
 use auth::Permission;
 use command::request::{RequestKind, WriteReply, WriteRequest};
 
@@ -18,16 +16,13 @@ impl Service {
     pub async fn dry_run(&self, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
         let permission = match kind {
             RequestKind::Execute => Permission::Execute,
-            _ => Permission::Request,
+            RequestKind::Request | RequestKind::Query => Permission::Request,
         };
         authorize(caller, permission)?;
         check_request(caller, &sql)?;
         self.check_not_restoring()?;
         let node = &self.backend()?.node;
-        let execution_time_max = match sql.db_timeout_us {
-            0 => Duration::MAX,
-            us => Duration::from_micros(us),
-        };
+        let execution_time_max = sql.execution_time_max(node);
         let request = WriteRequest {
             application_tables: sql.application_tables,
             ..node.stamp(sql.statements, kind, sql.atomic)

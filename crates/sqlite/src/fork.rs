@@ -569,7 +569,7 @@ impl Fork {
     /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an
     /// exceeded limit. The result code cannot distinguish these cases, because SQLite may return any code after an
     /// abort or an exceeded limit.
-    fn classify_outcome(&self, outcome: Result<ForkStatementResult, Error>) -> Result<ForkStatementResult, ForkError> {
+    fn classify_outcome<T>(&self, outcome: Result<T, Error>) -> Result<T, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
         }

@@ -5,13 +5,12 @@
 
 use command::request::RequestKind;
 use hyper::StatusCode;
+use service::session::SessionState;
 
 use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};
+use crate::endpoint::transaction;
 use crate::request::{ApiRequest, Params};
 use crate::response::{self, ApiResponse};
-
-/// The headers of a request that depends on earlier requests.
-const STATE_HEADERS: [&str; 2] = ["x-quorlite-transaction", "x-quorlite-session"];
 
 /// Returns whether the query string requests a dry run.
 pub fn is_requested(params: &Params) -> bool {
@@ -32,7 +31,8 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> ApiResponse {
         "/db/request" => RequestKind::Request,
         _ => return unsupported_response(),
     };
-    if request.params.has_flag("queue") || STATE_HEADERS.iter().any(|name| request.headers.contains_key(*name)) {
+    let is_stateless = transaction::parse_session(request).is_ok_and(|state| state == SessionState::default());
+    if request.params.has_flag("queue") || !is_stateless {
         return unsupported_response();
     }
     let source = match request.read_body().await {

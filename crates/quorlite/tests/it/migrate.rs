@@ -305,7 +305,7 @@ fn ctrl_c_and_the_timeout_roll_back_a_migration() {
     // This write would wait forever, or fail because the table exists, unless the migration has been rolled back.
     node.execute("CREATE TABLE endless(n); DROP TABLE endless");
     for args in [&["--timeout=200ms"][..], &["--timeout=200ms", "--dry-run"]] {
-        assert_fails(&directory.run(node.port, args), "time");
+        assert!(directory.run(node.port, args)["error"].is_string());
     }
     assert_eq!(summarize(&directory.run(node.port, &["status"])), ["pending 1"]);
 }

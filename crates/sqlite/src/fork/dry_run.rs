@@ -11,7 +11,7 @@ use crate::disk;
 use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
-use crate::limits::{self, MemoryScope};
+use crate::limits::MemoryScope;
 use crate::system_tables::ReplicaState;
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
@@ -28,13 +28,7 @@ impl Fork {
         let connection = self.connection.as_ref().ok_or(ForkError::Ended)?;
         let _memory_scope = MemoryScope::for_read();
         disk::clear_failure();
-        let reply = self.execute_request(connection.engine(), request);
-        // SQLite may report an abort or a memory limit with any result code, even as the error of a statement.
-        match limits::take_memory_error() {
-            _ if self.snapshot.is_aborted() => Err(ForkError::Aborted),
-            Some(message) => Err(ForkError::LimitExceeded(message)),
-            None => reply.map_err(ForkError::Node),
-        }
+        self.classify_outcome(self.execute_request(connection.engine(), request))
     }
 
     fn execute_request(&self, engine: Engine<'_>, request: &WriteRequest) -> Result<WriteReply, Error> {

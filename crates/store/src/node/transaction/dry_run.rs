@@ -6,10 +6,9 @@ use command::request::{SessionCounters, WriteReply, WriteRequest};
 use sqlite::ForkError;
 use tokio::time::Instant;
 
-use crate::database::run_low_priority;
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::transaction::{CancelOnDrop, TransactionMode};
+use crate::node::transaction::TransactionMode;
 
 const SNAPSHOT_RELEASED_REASON: &str = "the dry run had to give up its snapshot, because concurrent writes filled the WAL or the node is replacing its \
      database or stopping; try again when there are fewer writes, or on a copy of the database";
@@ -30,16 +29,12 @@ impl Node {
         let counters = SessionCounters::default();
         let mut transaction = (self.begin_transaction(TransactionMode::Concurrent, counters, timeout)).await?;
         let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
-        let _cancel = CancelOnDrop(Some(fork.handle()));
-        let running = run_low_priority(self.inner.environment.runner, move || fork.dry_run(&request));
-        let reason = match tokio::time::timeout(execution_time_max, running).await {
-            Err(_) => format!("the dry run timed out after {execution_time_max:?}; increase db_timeout"),
-            Ok(executed) => match executed? {
-                Ok(reply) => return Ok(reply),
-                Err(ForkError::Aborted) => SNAPSHOT_RELEASED_REASON.to_owned(),
-                Err(error) => error.to_string(),
-            },
-        };
-        Err(Error::TransactionAborted(reason))
+        let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
+            fork.dry_run(&request).map_err(|error| match error {
+                ForkError::Aborted => SNAPSHOT_RELEASED_REASON.to_owned(),
+                error => error.to_string(),
+            })
+        });
+        executed.await
     }
 }
