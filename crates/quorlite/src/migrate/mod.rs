@@ -2,8 +2,8 @@
 //!
 //! Each file is sent as one atomic request that also inserts the file's row into the history table
 //! `quorlite_migrations`. The table's primary key is the only coordination between clients. For example, if two
-//! deployments send the same file, the second INSERT fails and rolls back its request. For the same reason, it is always
-//! safe to run the command again after a crash or a lost connection.
+//! deployments send the same file, the second INSERT fails and rolls back its request. For the same reason, it is
+//! always safe to run the command again after a crash or a lost connection.
 
 mod dry_run;
 mod files;

@@ -28,11 +28,13 @@ const CREATE_HISTORY: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(nam
 // Violations are counted for each pair of tables, because a rebuild can change rowids and foreign key IDs.
 const COUNT_VIOLATIONS_BEFORE: [&str; 2] = [
     "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, n NOT NULL)",
-    r#"INSERT INTO temp.quorlite_violations SELECT "table", parent, -count(*) FROM pragma_foreign_key_check GROUP BY 1, 2"#,
+    "INSERT INTO temp.quorlite_violations \
+     SELECT [table], parent, -count(*) FROM pragma_foreign_key_check GROUP BY 1, 2",
 ];
-const COUNT_VIOLATIONS_AFTER: &str = r#"INSERT INTO temp.quorlite_violations SELECT "table", parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2"#;
-const SELECT_NEW_VIOLATIONS: &str = "SELECT format('%d more row(s) in %s refer to a missing row in %s', sum(n), child, parent) \
-                                     FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
+const COUNT_VIOLATIONS_AFTER: &str = "INSERT INTO temp.quorlite_violations \
+                                      SELECT [table], parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2";
+const SELECT_NEW_VIOLATIONS: &str = "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' \
+                                     || parent FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
 /// Violates the NOT NULL constraint, and so rolls back the request, if there are new violations.
 const FAIL_ON_NEW_VIOLATIONS: &str = "INSERT INTO temp.quorlite_violations SELECT child, parent, NULL \
                                       FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";

@@ -222,7 +222,8 @@ fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
     node.execute(PARENT_AND_CHILD);
     node.execute("CREATE TABLE old AS SELECT 1 AS a; CREATE TABLE gone AS SELECT 1 AS a; CREATE TABLE empty(a)");
     let second = "ALTER TABLE old RENAME COLUMN a TO b; ALTER TABLE old RENAME TO \"Renamed\"; DROP TABLE gone;
-        DROP TABLE empty; CREATE TABLE IF NOT EXISTS [new one] AS SELECT * FROM child; DELETE FROM child WHERE parent = 2";
+        DROP TABLE empty; CREATE TABLE IF NOT EXISTS [new one] AS SELECT * FROM child;
+        DELETE FROM child WHERE parent = 2";
     let directory = Directory::new(&[("1.sql", REBUILD_PARENT), ("2.sql", second)]);
     let dump = || {
         http_get(node.port, "/db/backup?fmt=sql")
