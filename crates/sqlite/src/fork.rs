@@ -559,9 +559,14 @@ impl Fork {
             })),
             // Quorlite carries out libSQL's ALTER COLUMN itself, because SQLite cannot parse it.
             Err(_) if AlterColumn::parse(text).is_some() => Ok(StatementDescription::default()),
-            Err(error) => Err(connection.context.take_denial_reason().map_or(error, SqlError::new)),
+            Err(error) => Err(connection
+                .context
+                .take_denial_reason()
+                .map_or(error, |reason| SqlError::with_code(ffi::SQLITE_AUTH, reason))),
         };
-        let described = described.map_err(|error| limits::take_memory_error().map_or(error, SqlError::new));
+        let described = described.map_err(|error| {
+            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+        });
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         Some(described)
     }

@@ -296,7 +296,8 @@ async fn read_only_user_cannot_use_or_starve_write_transactions() {
     let last_index = async || server.get("/status?key=store.raft.last_log_index").await.body;
     let before = last_index().await;
     let mut invented = reading["transaction"].as_str().unwrap().to_owned();
-    invented.replace_range(16..32, "0123456789abcdef");
+    // Change only the random bits that are not checked against the user.
+    invented.replace_range(40..47, "0123456");
     assert_eq!(as_reader("/db/transaction/rollback", &invented, "").await, 200);
     assert_eq!(last_index().await, before);
     let metrics = server.get("/metrics").await.body;

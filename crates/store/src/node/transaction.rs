@@ -96,7 +96,6 @@ pub struct InteractiveTransaction {
     /// The client's limit on the execution time of each request. `None` selects the default.
     execution_timeout: Option<Duration>,
     lock_guard: Option<WriteLockGuard>,
-    write_lock_timeout: Duration,
     phase: Phase,
 }
 
@@ -154,7 +153,6 @@ impl Node {
                 foreign_keys: None,
                 execution_timeout: None,
                 lock_guard: None,
-                write_lock_timeout: Duration::ZERO,
                 phase: Phase::NotStarted,
             };
             if mode == TransactionMode::Write {
@@ -253,15 +251,10 @@ impl InteractiveTransaction {
     }
 
     /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
-    /// [`Node::execution_time_max`].
+    /// [`Node::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the write
+    /// lock while other writers wait, so that a long migration can commit.
     pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
         self.execution_timeout = timeout;
-    }
-
-    /// Raises the total time for which the transaction keeps the write lock while other writers wait, e.g. for a long
-    /// migration. A value below the node's own limit has no effect.
-    pub fn set_write_lock_timeout(&mut self, timeout: Duration) {
-        self.write_lock_timeout = timeout;
     }
 
     /// Runs statements in order and returns one result per statement, including statements that fail.
@@ -368,7 +361,10 @@ impl InteractiveTransaction {
 
     /// Suspends the idle timeout of the write lock, if this transaction has acquired it.
     fn begin_request(&self) -> Option<RunningRequest> {
-        Some(self.lock_guard.as_ref()?.begin_request(self.write_lock_timeout))
+        let hold_max = self
+            .execution_timeout
+            .map(|requested| self.node.execution_time_max(&[], Some(requested)));
+        Some(self.lock_guard.as_ref()?.begin_request(hold_max.unwrap_or_default()))
     }
 
     /// Acquires the write lock, or ends the transaction at `deadline`. Returns successfully without the lock if the
