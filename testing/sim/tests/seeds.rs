@@ -55,12 +55,26 @@ fn detects_an_acknowledgment_before_quorum() {
 
 #[test]
 fn detects_a_sqlite_commit_before_quorum() {
-    assert_detected("commit-before-quorum", "1..30", &[""]);
+    assert_detected(
+        "commit-before-quorum",
+        "1..30",
+        &[
+            "stopped by itself",
+            "panic",
+            "does not start",
+            "differ at index",
+            "saw write",
+        ],
+    );
 }
 
 #[test]
 fn detects_an_open_transaction_that_outlives_its_entries() {
-    assert_detected("keep-open-transaction", "1..30", &[""]);
+    assert_detected(
+        "keep-open-transaction",
+        "1..30",
+        &["differ at index", "times", "saw write", "quarantine"],
+    );
 }
 
 #[test]
