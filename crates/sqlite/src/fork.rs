@@ -36,7 +36,6 @@ use rusqlite::{Connection, OpenFlags, ffi};
 
 use crate::disk::{self, LocalFailure};
 use crate::error::Error;
-use crate::extensions::FillRandom;
 use crate::ffi::fork_vfs;
 use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
 use crate::ffi::vfs::{self, VfsClock};
@@ -267,10 +266,7 @@ impl ForkConnection {
         let (snapshot, _) = ForkSnapshot::take(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
-        let random = Arc::clone(&context);
-        let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
-        options.extensions.install_for_writes(&connection, &random)?;
-        writer::install_callbacks(&mut connection, &context)?;
+        writer::install_callbacks(&mut connection, options, &context)?;
         fork_vfs::attach_snapshot(&connection, None);
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
@@ -317,7 +313,7 @@ impl ForkConnection {
         let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
         self.reader = snapshot.end();
         fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
-        is_rolled_back && self.reader.is_some()
+        is_rolled_back && self.reader.is_some() && !self.context.has_replaced_like.load(Ordering::Relaxed)
     }
 }
 

@@ -50,6 +50,10 @@ const SELECT_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 10
 /// Like [`SELECT_SCHEMA_BYTES`], but includes TEMP tables. Running this query opens the TEMP database.
 const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) \
                                        FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM sqlite_temp_schema)";
+const SELECT_DEFINITIONS_WITH_LIKE: &str =
+    "SELECT type, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
+const LIKE_IN_SCHEMA_MESSAGE: &str =
+    "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
@@ -305,6 +309,27 @@ impl<'a> Engine<'a> {
         }
     }
 
+    /// Returns an error if the `wanted` settings cannot be used with this schema.
+    ///
+    /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated column,
+    /// after which SQLite would fail to reload a schema that has one.
+    pub(crate) fn check_settings(&self, wanted: EnabledSettings) -> Result<Option<SqlError>, Error> {
+        if !wanted.has(Setting::CaseSensitiveLike) {
+            return Ok(None);
+        }
+        let mut uses_like = false;
+        self.with_internal("read the schema", |cached_connection| {
+            system_tables::for_each_row(cached_connection, SELECT_DEFINITIONS_WITH_LIKE, &[], |row| {
+                if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
+                    let definition = String::from_utf8_lossy(definition);
+                    let has = |word| sql::contains_word(&definition, word);
+                    uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
+                }
+            })
+        })?;
+        Ok(uses_like.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
+    }
+
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
@@ -314,6 +339,7 @@ impl<'a> Engine<'a> {
         // SQLite would recompile a cached statement while running it. An error would then not count as a prepare error,
         // unlike on a replica that has not cached the statement (invariant D3).
         self.cached_connection.clear_cache();
+        (self.context.has_replaced_like).fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
         for setting in Setting::ALL {
             let on = wanted.has(setting);
             if current.has(setting) != on {
@@ -631,6 +657,9 @@ pub(crate) struct WriterContext {
     pub(crate) is_preparing: AtomicBool,
     /// Set once the current transaction has changed the schema.
     pub(crate) schema_changed: AtomicBool,
+    /// Set once the connection has enabled `case_sensitive_like`. Even after that setting is disabled again, SQLite
+    /// rejects LIKE in a new index, so the connection must not be used for another entry (invariant D3).
+    pub(crate) has_replaced_like: AtomicBool,
     /// Flags of the statement being prepared.
     flags: AtomicU32,
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
@@ -774,6 +803,7 @@ impl WriterContext {
             is_vacuuming: AtomicBool::new(false),
             is_preparing: AtomicBool::new(false),
             schema_changed: AtomicBool::new(false),
+            has_replaced_like: AtomicBool::new(false),
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
             has_fts3_or_fts4_tables: AtomicBool::new(false),
@@ -818,7 +848,7 @@ impl WriterContext {
         EnabledSettings(self.settings.load(Relaxed))
     }
 
-    fn set_settings(&self, settings: EnabledSettings) {
+    pub(super) fn set_settings(&self, settings: EnabledSettings) {
         self.settings.store(settings.0, Relaxed);
     }
 

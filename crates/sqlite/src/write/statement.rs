@@ -205,6 +205,9 @@ impl<'a> EntryExecutor<'a> {
                 let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
                 wanted = wanted.with(Setting::ForeignKeys, is_enforced);
             }
+            if let Some(error) = self.engine.check_settings(wanted)? {
+                return Ok(Some(error));
+            }
             self.engine.apply_settings(wanted)?;
         }
         if flags.has(StatementFlags::ROLLBACK_TO) {

@@ -59,6 +59,7 @@ pub struct DatabaseWriter {
     // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
+    options: DatabaseOptions,
     limits: SqlLimits,
     path: PathBuf,
     wal: WalFile,
@@ -106,17 +107,15 @@ impl DatabaseWriter {
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
             .map_err(Error::sqlite("read the page size"))?;
         let context = Arc::new(WriterContext::new(options));
-        let random = Arc::clone(&context);
-        let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
-        options.extensions.install_for_writes(&connection, &random)?;
+        install_callbacks(&mut connection, options, &context)?;
         options.extensions.log_loaded();
-        install_callbacks(&mut connection, &context)?;
         let settings = context.settings();
         let mut writer = Self {
             settings,
             committed_settings: settings,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
+            options: options.clone(),
             limits: options.limits,
             path: path.to_owned(),
             wal: WalFile::for_database(path),
@@ -221,6 +220,7 @@ impl DatabaseWriter {
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
+        self.reopen_if_like_was_replaced()?;
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
@@ -300,7 +300,12 @@ impl DatabaseWriter {
             context: &self.context,
         };
         if let Some(session) = &request.session {
-            engine.apply_settings(self.settings.overridden_by(session))?;
+            let wanted = self.settings.overridden_by(session);
+            if let Some(error) = engine.check_settings(wanted)? {
+                let (reply, effect) = (error.into(), self.state.effect);
+                return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
+            }
+            engine.apply_settings(wanted)?;
         }
         let outcome = self
             .cached_connection
@@ -405,11 +410,12 @@ impl DatabaseWriter {
     /// the settings.
     pub fn rollback(&mut self) -> Result<(), Error> {
         self.context.row_changes.clear();
-        let engine = self.engine();
-        if !engine.is_rolled_back() {
-            engine.run_internal("ROLLBACK")?;
+        if !self.engine().is_rolled_back() {
+            self.engine().run_internal("ROLLBACK")?;
         }
-        engine.reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
+        self.reopen_if_like_was_replaced()?;
+        self.engine()
+            .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
         Ok(())
@@ -437,10 +443,12 @@ impl DatabaseWriter {
 
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
-    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables, because
-    /// they can be discarded only between transactions.
+    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables or
+    /// `case_sensitive_like`, whose effects can be discarded only between transactions.
     pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction() || self.engine().has_temp_database()
+        self.context.needs_own_transaction()
+            || self.engine().has_temp_database()
+            || self.context.has_replaced_like.load(Relaxed)
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
@@ -558,6 +566,24 @@ impl DatabaseWriter {
         }
     }
 
+    /// Replaces the connection if `case_sensitive_like` has changed it permanently. Must be called between transactions.
+    fn reopen_if_like_was_replaced(&mut self) -> Result<(), Error> {
+        if !self.context.has_replaced_like.load(Relaxed) {
+            return Ok(());
+        }
+        let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
+        let mut connection = open::open_writer(&self.path, &self.options).map_err(explain_failure)?;
+        install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
+        connection::install_preupdate_hook(&connection, &self.context);
+        self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
+        let initial_settings = EnabledSettings::default().with(Setting::ForeignKeys, self.options.foreign_keys);
+        self.context.set_settings(initial_settings);
+        self.engine().apply_settings(self.settings)?;
+        self.engine().scan_schema()?;
+        self.context.has_replaced_like.store(false, Relaxed);
+        Ok(())
+    }
+
     /// Runs VACUUM. The inner error is the statement's result.
     fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
@@ -627,8 +653,15 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
     }
 }
 
-/// Installs the SQL functions, hooks, authorizer and progress handler, all of which share `context`.
-pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
+/// Installs the extensions, SQL functions, hooks, authorizer and progress handler, all of which share `context`.
+pub(crate) fn install_callbacks(
+    connection: &mut Connection,
+    options: &DatabaseOptions,
+    context: &Arc<WriterContext>,
+) -> Result<(), Error> {
+    let random = Arc::clone(context);
+    let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
+    options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
     savepoints::install(connection, context)?;

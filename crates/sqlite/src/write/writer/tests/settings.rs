@@ -119,6 +119,22 @@ fn case_sensitive_like_does_not_affect_internal_queries() {
 }
 
 #[test]
+fn case_sensitive_like_leaves_no_trace_on_the_connection() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    db.execute("PRAGMA case_sensitive_like=ON");
+    assert!(db.writer.needs_own_transaction());
+    let result = db.execute("CREATE INDEX i ON t(a) WHERE a LIKE 'x%'");
+    assert!(!result.starts_with('!'), "{result}");
+    // With the setting, SQLite could not reload this schema.
+    let result = db.execute("PRAGMA case_sensitive_like=ON; CREATE TABLE u(a)");
+    assert!(
+        result.starts_with("!PRAGMA case_sensitive_like cannot be enabled"),
+        "{result}"
+    );
+}
+
+#[test]
 fn drop_table_does_not_cascade_to_other_tables() {
     let mut db = database_with_foreign_keys();
     db.execute("CREATE TABLE keyed(k INTEGER PRIMARY KEY, p REFERENCES parent(id) ON DELETE SET NULL) WITHOUT ROWID");
