@@ -116,7 +116,7 @@ fn prisma_and_drizzle_rebuilds_keep_child_rows() {
         let node = Node::start_with(&["-fk"]);
         let tested = summarize(&directory.run(node.port, &["--dry-run"]));
         assert_eq!(tested, [format!("tested {first}"), format!("tested {second}")]);
-        node.execute(&read(files[0]));
+        node.execute(&format!(".read {}", directory.0.path().join(files[0]).display()));
         node.execute("INSERT INTO users VALUES(7, 'ada'); INSERT INTO posts VALUES(1, 7, 'hello')");
         assert_fails(&directory.run(node.port, &[]), "already exists");
         let recorded = summarize(&directory.run(node.port, &["--baseline", first]));
