@@ -188,11 +188,7 @@ impl Changes {
         lines.push("\nRow counts:".to_owned());
         let format_count = |count: Option<u64>| count.map_or_else(|| "none".to_owned(), |count| count.to_string());
         for Change { name, before, after } in &self.rows {
-            lines.push(format!(
-                "  {name}: {} -> {}",
-                format_count(*before),
-                format_count(*after)
-            ));
+            lines.push(format!("{name}: {} -> {}", format_count(*before), format_count(*after)));
         }
         lines.push(String::new());
         lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
