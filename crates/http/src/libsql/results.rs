@@ -118,6 +118,17 @@ impl HranaError {
         }
     }
 
+    /// Creates the error for a request that only prepares a statement.
+    pub fn from_failed_prepare(error: Error) -> Self {
+        if error.sqlite_code == 0 {
+            return error.into();
+        }
+        Self::from_sqlite(&SqlError {
+            is_prepare_error: true,
+            ..SqlError::with_code(error.sqlite_code, error.message)
+        })
+    }
+
     /// Appends the error as a JSON object.
     pub fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"{\"message\":");

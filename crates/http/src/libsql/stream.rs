@@ -333,7 +333,8 @@ impl<'r> HranaStream<'r> {
     /// Describes the first statement of `text`.
     async fn describe(&self, text: &str, out: &mut Vec<u8>) -> Result<(), HranaError> {
         let first = ClassifiedStatement::new(sql::split_statements(text).next().unwrap_or_default());
-        let description = self.session.describe(&first.statement.sql).await?;
+        let described = self.session.describe(&first.statement.sql).await;
+        let description = described.map_err(HranaError::from_failed_prepare)?;
         out.extend_from_slice(b",\"result\":{\"params\":[");
         for (index, name) in description.parameters.iter().enumerate() {
             out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });
