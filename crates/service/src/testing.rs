@@ -6,7 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use net::{BoxFuture, Channel, Dial, Duplex};
@@ -30,6 +30,7 @@ pub struct SingleNode {
     pub node: Node,
     /// The service.
     pub service: Service,
+    clock: Arc<WallClock>,
     _dir: TempDir,
 }
 
@@ -57,22 +58,39 @@ impl SingleNode {
     /// Starts a node that is not in a cluster and therefore has no leader.
     pub async fn start_without_cluster(service: Service) -> Self {
         let dir = tempfile::tempdir().expect("could not create a temporary directory");
-        let node = open_node(&dir, "here", "here:4002", NoPeers).await;
+        let clock = Arc::<WallClock>::default();
+        let node = open_node_with_clock(&dir, "here", "here:4002", NoPeers, clock.clone()).await;
         service.open(node.clone(), Arc::new(NoPeers), 1);
         Self {
             node,
             service,
+            clock,
             _dir: dir,
         }
+    }
+
+    /// Makes the node's clock run `offset_us` microseconds ahead of the real time.
+    pub fn set_clock_offset_us(&self, offset_us: i64) {
+        self.clock.offset_us.store(offset_us, Ordering::Relaxed);
     }
 }
 
 /// Opens a node that is not yet in a cluster.
 pub async fn open_node(dir: &TempDir, name: &str, address: &str, transport: impl Dial) -> Node {
+    open_node_with_clock(dir, name, address, transport, Arc::default()).await
+}
+
+async fn open_node_with_clock(
+    dir: &TempDir,
+    name: &str,
+    address: &str,
+    transport: impl Dial,
+    clock: Arc<WallClock>,
+) -> Node {
     let environment = Environment {
         transport: Arc::new(transport),
         disk: open_log_disk(dir.path()).expect("could not open the log directory"),
-        clock: Arc::new(WallClock),
+        clock,
         random: Arc::new(TestRandom::default()),
         runner: Runner::Threads,
         machine: HostMachine::default(),
@@ -150,7 +168,10 @@ impl Peers for NoPeers {
     }
 }
 
-struct WallClock;
+#[derive(Default)]
+struct WallClock {
+    offset_us: AtomicI64,
+}
 
 impl Clock for WallClock {
     fn now_us(&self) -> i64 {
@@ -158,6 +179,7 @@ impl Clock for WallClock {
             .duration_since(UNIX_EPOCH)
             .expect("system clock is before 1970");
         i64::try_from(since_epoch.as_micros()).expect("system clock is after the year 294,000")
+            + self.offset_us.load(Ordering::Relaxed)
     }
 }
 

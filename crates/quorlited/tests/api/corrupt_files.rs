@@ -146,34 +146,27 @@ async fn single_node_with_a_corrupt_index_suggests_a_working_repair() {
 
     let mut server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    // The write hits the corrupt index and stops the node, so the request gets no response.
+    // The write hits the corrupt index and stops the node, so the request may get no response.
     let delete = r#"["DELETE FROM t WHERE id=50"]"#;
     server
         .try_send(hyper::Method::POST, "/db/execute", &[], delete)
         .await
         .ok();
-    for _ in 0..2 {
-        assert_eq!(server.wait_for_exit().await.code(), Some(1));
-        let log = server.log();
-        assert!(
-            log.contains("back up the data directory") && log.contains("quorlited check --reindex"),
-            "{log}"
-        );
-        // The write is in the log, so the restarted node hits the corruption again.
-        server = TestServer::spawn(&dir, &addresses, &[]);
-    }
     assert_eq!(server.wait_for_exit().await.code(), Some(1));
+    let log = server.log();
+    assert!(
+        log.contains("back up the data directory") && log.contains("quorlited check --reindex"),
+        "{log}"
+    );
 
     let (code, out, output) = run_quorlited(&["check", "--reindex", dir.to_str().unwrap()]);
     assert_eq!(code, Some(0), "{out}{output}");
     assert!(output.contains("rebuilt the indexes"), "{output}");
     let server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    server
-        .wait_for("/db/query?q=SELECT+count(*)+FROM+t", |response| {
-            response.body.contains("[[99]]")
-        })
-        .await;
+    // The failed write never reached the log, so its row still exists.
+    let deleted = server.post_text("/db/execute", delete).await;
+    assert!(deleted.contains(r#""rows_affected":1"#), "{deleted}");
 }
 
 /// A small deterministic random number generator.

@@ -42,15 +42,16 @@ impl Fixture {
 
     /// Executes a write and returns its log index.
     async fn execute_write(&self, sql: &str) -> u64 {
-        self.write_with_clock_ahead(sql, Duration::ZERO).await
+        self.write_with_clock_offset(sql, 0).await
     }
 
-    /// Like [`Self::execute_write`], but adds `ahead` to the write's timestamp, as if the leader's clock were fast.
-    async fn write_with_clock_ahead(&self, sql: &str, ahead: Duration) -> u64 {
+    /// Like [`Self::execute_write`], but the leader's clock is wrong by `offset_us` during the write.
+    async fn write_with_clock_offset(&self, sql: &str, offset_us: i64) -> u64 {
         let node = &self.node.node;
-        let mut write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
-        write.clock_us += i64::try_from(ahead.as_micros()).unwrap();
+        let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        self.node.set_clock_offset_us(offset_us);
         let reply = node.write(write, TEST_TIMEOUT).await.unwrap();
+        self.node.set_clock_offset_us(0);
         assert!(reply.error.is_none(), "{reply:?}");
         reply.index
     }
@@ -193,12 +194,12 @@ async fn every_state_is_restorable_across_a_failover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_to_a_time_handles_clock_jumps() {
-    let (fixture, day) = (Fixture::new("").await, Duration::from_secs(24 * 3600));
+    let (fixture, hour_us) = (Fixture::new("").await, 3_600_000_000);
     let running = fixture.start_archiver();
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until_archived().await;
     fixture
-        .write_with_clock_ahead("INSERT INTO t VALUES(1)", 400 * day)
+        .write_with_clock_offset("INSERT INTO t VALUES(1)", 400 * 24 * hour_us)
         .await;
     let correctly_timed_index = fixture.execute_write("INSERT INTO t VALUES(2)").await;
     let hash = fixture.content_hash().await;
@@ -221,15 +222,7 @@ async fn recovery_to_a_time_handles_clock_jumps() {
 
     // The next write's timestamp is an hour in the past. Recovery cannot determine whether the clock was ahead for the
     // earlier writes or is behind for this write, so the target time becomes ambiguous.
-    let late = fixture
-        .node
-        .node
-        .stamp(vec![Statement::new("DELETE FROM t")], RequestKind::Execute, true);
-    let behind = command::request::WriteRequest {
-        clock_us: time_us - 3_600_000_000,
-        ..late
-    };
-    fixture.node.node.write(behind, TEST_TIMEOUT).await.unwrap();
+    fixture.write_with_clock_offset("DELETE FROM t", -hour_us).await;
     fixture.wait_until_archived().await;
     running.stop().await;
     let error = fixture.recover_to(RecoveryTarget::Time(time_us)).await.err().unwrap();
