@@ -31,7 +31,13 @@ const FLAGS: &[CliFlag] = &[
         "data",
         None,
         Some("DIR"),
-        "directory that contains all of the application's databases",
+        "directory that contains all of the application's databases and files",
+    ),
+    flag(
+        "exclude",
+        None,
+        Some("PATTERN,…"),
+        "paths in the data directory that are not replicated, e.g. '*.log,/cache'",
     ),
     flag(
         "port",
@@ -57,16 +63,21 @@ const FLAGS: &[CliFlag] = &[
         "import",
         None,
         None,
-        "if the data directory contains databases that did not come from the cluster, upload them and replace the \
-         cluster's copies",
+        "replace the cluster's files with the changed files in the data directory",
     ),
     flag(
         "discard",
         None,
         None,
-        "if the data directory contains databases that did not come from the cluster, move them to a backup \
-         directory and use the cluster's copies",
+        "move the changed files in the data directory to .quorlite/kept-TIME, and use the cluster's files",
     ),
+    flag(
+        "to",
+        None,
+        Some("MACHINE"),
+        "for move: host name or HOST:PORT of the standby (default: any standby)",
+    ),
+    flag("metrics", None, None, "for status: print Prometheus metrics"),
     USER_FLAG,
     PASSWORD_FILE_FLAG,
     INSECURE_FLAG,
@@ -76,9 +87,23 @@ const FLAGS: &[CliFlag] = &[
 ];
 
 const USAGE: &str = "usage: quorlite run --name NAME --data DIR [options] -- COMMAND [ARGUMENT…]\n       \
-     quorlite run status [options]\n\n\
-     Runs a SQLite application on one of several machines; use the same command on each. Every commit is\n\
-     replicated to the cluster before it returns. If the active machine fails, a standby takes over.\n\n";
+     quorlite run status [--metrics] [options]\n       \
+     quorlite run move --name NAME [--to MACHINE] [options]\n       \
+     quorlite run export --name NAME --data DIR [options]\n       \
+     quorlite run remove --name NAME [options]\n\n\
+     EXPERIMENTAL. Runs a SQLite application on one of several machines; use the same command on each. Every\n\
+     commit is replicated to the cluster before it returns. If the active machine fails, a standby takes over.\n\
+     A crash can lose recent changes to other files; see docs/guides/run.md for the exact guarantees.\n\n";
+
+/// Each subcommand and the flags that it accepts in addition to the connection flags. The empty name runs an
+/// application.
+const SUBCOMMANDS: &[(&str, &[&str])] = &[
+    ("", &["name", "data", "exclude", "port", "address", "import", "discard"]),
+    ("status", &["metrics"]),
+    ("move", &["name", "to"]),
+    ("export", &["name", "data"]),
+    ("remove", &["name"]),
+];
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -101,13 +126,34 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
         std::io::stdout().write_all(format!("{USAGE}{}", format_help(FLAGS)).as_bytes())?;
         return Ok(ExitCode::SUCCESS);
     }
-    if arguments.positional == ["status"] && arguments.value("name").is_none() {
-        std::io::stdout().write_all(run::status(&build_cluster_access(&arguments)?)?.as_bytes())?;
-        return Ok(ExitCode::SUCCESS);
+    // A word after `--` is the application's command, even if it is named like a subcommand.
+    let subcommand = match &arguments.positional[..] {
+        [word] if !args.iter().any(|arg| arg == "--") => SUBCOMMANDS.iter().find(|(name, _)| name == word),
+        _ => None,
+    };
+    let (subcommand, allowed) = subcommand.unwrap_or(&SUBCOMMANDS[0]);
+    let mut flags = SUBCOMMANDS.iter().flat_map(|(_, flags)| *flags);
+    if let Some(flag) = flags.find(|flag| arguments.value(flag).is_some() && !allowed.contains(flag)) {
+        return Err(Error::Usage(format!(
+            "run: --{flag} does not apply to this command\n\n{}",
+            USAGE.trim_end()
+        ))
+        .into());
     }
-    let options = parse_options(&arguments)?;
-    let code = run::run(&build_cluster_access(&arguments)?, &options)?;
-    Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)))
+    let (access, name) = (build_cluster_access(&arguments)?, || required_value(&arguments, "name"));
+    let output = match *subcommand {
+        "status" if arguments.is_set("metrics") => run::status(&access, run::StatusFormat::Metrics)?,
+        "status" => run::status(&access, run::StatusFormat::Text)?,
+        "move" => run::move_application(&access, name()?, arguments.value("to"))?,
+        "export" => run::export_application(&access, name()?, required_value(&arguments, "data")?.as_ref())?,
+        "remove" => run::remove_application(&access, name()?)?,
+        _ => {
+            let code = run::run(&access, &parse_options(&arguments)?)?;
+            return Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)));
+        }
+    };
+    std::io::stdout().write_all(output.as_bytes())?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Always fails. `quorlite run` intercepts the application's system calls, which is supported only on Linux.
@@ -116,25 +162,34 @@ pub fn main(_: &[String]) -> anyhow::Result<ExitCode> {
     Err(Error::Usage("run: only supported on Linux".to_owned()).into())
 }
 
+fn required_value<'a>(arguments: &'a CliArgs, flag: &str) -> Result<&'a str, Error> {
+    let missing = || Error::Usage(format!("run: --{flag} is required\n\n{}", USAGE.trim_end()));
+    arguments.value(flag).ok_or_else(missing)
+}
+
 #[cfg(target_os = "linux")]
 fn parse_options(arguments: &CliArgs) -> Result<run::RunOptions, Error> {
-    let required = |flag: &str| {
-        let missing = || Error::Usage(format!("run: --{flag} is required\n\n{}", USAGE.trim_end()));
-        arguments.value(flag).map(str::to_owned).ok_or_else(missing)
-    };
+    let patterns = arguments.value("exclude").into_iter().flat_map(|list| list.split(','));
+    let excludes: Vec<String> = patterns.map(str::to_owned).collect();
+    let is_valid = |pattern: &String| pattern.contains(|c| !matches!(c, '/' | '.')) && !pattern.contains("../");
+    if let Some(pattern) = excludes.iter().find(|pattern| !is_valid(pattern)) {
+        let text = format!("run: --exclude: invalid pattern {pattern:?}; name a path inside the data directory");
+        return Err(Error::Usage(text));
+    }
     if arguments.positional.is_empty() {
         let text = "run: missing application command; add it after two dashes, e.g. -- ./notes serve";
         return Err(Error::Usage(text.to_owned()));
     }
     Ok(run::RunOptions {
-        name: required("name")?,
-        dir: PathBuf::from(required("data")?),
+        name: required_value(arguments, "name")?.to_owned(),
+        dir: PathBuf::from(required_value(arguments, "data")?),
+        excludes,
         port: arguments.number("port")?,
         address: arguments.value("address").map(str::to_owned),
-        unknown_databases: match (arguments.is_set("import"), arguments.is_set("discard")) {
-            (false, false) => run::UnknownDatabasePolicy::Reject,
-            (true, false) => run::UnknownDatabasePolicy::Import,
-            (false, true) => run::UnknownDatabasePolicy::Discard,
+        local_changes: match (arguments.is_set("import"), arguments.is_set("discard")) {
+            (false, false) => run::LocalChangePolicy::Cautious,
+            (true, false) => run::LocalChangePolicy::Import,
+            (false, true) => run::LocalChangePolicy::Discard,
             (true, true) => return Err(Error::Usage("run: cannot combine --import and --discard".to_owned())),
         },
         command: arguments.positional.clone(),
@@ -146,7 +201,8 @@ fn parse_options(arguments: &CliArgs) -> Result<run::RunOptions, Error> {
 fn build_cluster_access(arguments: &CliArgs) -> anyhow::Result<Arc<run::ClusterAccess>> {
     let endpoints = match arguments.value("nodes") {
         Some(text) => Endpoints::parse(text).map_err(|reason| Error::Usage(format!("--nodes {text}: {reason}")))?,
-        None => parse_endpoints(arguments, std::env::var("RQLITE_HOST").ok().as_deref())?,
+        // Do not pass the arguments, because `--port` is the application's port here.
+        None => parse_endpoints(&CliArgs::default(), std::env::var("RQLITE_HOST").ok().as_deref())?,
     };
     let settings = parse_client_settings(arguments)?;
     let (scheme, tls) = (endpoints.scheme, settings.tls);

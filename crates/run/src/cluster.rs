@@ -3,6 +3,7 @@
 //! Each [`ClusterClient`] has its own connection and async runtime. Threads that must not block each other, such as the
 //! heartbeat and compaction threads, therefore use separate clients.
 
+use std::fmt::Write as _;
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -241,12 +242,14 @@ fn into_row(row: Value) -> JsonRow {
 
 /// Encodes bytes as a parameter that the server binds as a BLOB.
 pub fn encode_blob(bytes: &[u8]) -> Value {
-    const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
+    let (words, rest) = bytes.as_chunks();
     let mut text = String::with_capacity(2 * bytes.len() + 3);
     text.push_str("x'");
-    for byte in bytes {
-        text.push(HEX_DIGITS[usize::from(byte >> 4)].into());
-        text.push(HEX_DIGITS[usize::from(byte & 15)].into());
+    for word in words {
+        let _ = write!(text, "{:032x}", u128::from_be_bytes(*word));
+    }
+    for byte in rest {
+        let _ = write!(text, "{byte:02x}");
     }
     text.push('\'');
     Value::String(text)

@@ -1,5 +1,5 @@
-//! A local copy of the application's files as they are stored in the cluster. The copy is separate from the live files
-//! that the application reads and writes.
+//! A local copy of the application's databases as they are stored in the cluster. The copy is separate from the live
+//! files that the application reads and writes.
 //!
 //! The owner is the machine that currently runs the application, and a standby is a machine that waits to take over
 //! from it. A standby keeps its copy up to date, so that it has little to fetch when it takes over. The owner compares
@@ -25,6 +25,7 @@ use serde_json::json;
 
 use crate::cluster::{ClusterClient, ClusterError, JsonRow, decode_blob, integer_column};
 use crate::delta::{decode_delta, decompress};
+use crate::manifest::is_contained;
 use crate::wal::read_at;
 
 /// Number of `quorlite_run_page` rows that are fetched per request.
@@ -43,15 +44,13 @@ pub fn page_key(file: i64, page: u32) -> i64 {
     file << 32 | i64::from(page)
 }
 
-/// A replicated file.
+/// A replicated database file.
 #[derive(Debug)]
 pub struct StoredFile {
     /// Path relative to the data directory.
     pub path: String,
     /// Page size in bytes.
     pub page_size: u32,
-    /// Unix permission bits.
-    pub mode: u32,
     /// Size in bytes, or `None` before the first commit and after the file is deleted.
     pub length: Option<u64>,
     /// Whether a commit has deleted the file.
@@ -123,7 +122,7 @@ impl PendingRows {
 impl LocalCopy {
     /// Downloads all replicated files of application `app` into `dir`, replacing the directory's contents. The owner
     /// (the machine that runs the application) may keep committing during the download.
-    pub fn fetch(cluster: &ClusterClient, app: i64, dir: &Path) -> Result<LocalCopy, CopyError> {
+    fn fetch(cluster: &ClusterClient, app: i64, dir: &Path) -> Result<LocalCopy, CopyError> {
         if dir.exists() {
             std::fs::remove_dir_all(dir)?;
         }
@@ -161,6 +160,17 @@ impl LocalCopy {
         Ok(copy)
     }
 
+    /// Like [`LocalCopy::fetch`], but retries if the cluster does not respond, or if log rows that the copy still needs
+    /// are deleted during the download.
+    pub fn fetch_with_retry(cluster: &ClusterClient, app: i64, dir: &Path) -> Result<LocalCopy, CopyError> {
+        loop {
+            match LocalCopy::fetch(cluster, app, dir) {
+                Err(CopyError::Stale | CopyError::Cluster(ClusterError::Unknown(_))) => {}
+                fetched => return fetched,
+            }
+        }
+    }
+
     /// Truncates each file to its committed length. Skips files that contain pages newer than the last applied log row,
     /// because those pages may lie beyond the committed length.
     pub fn truncate_files(&self) -> io::Result<()> {
@@ -196,13 +206,13 @@ impl LocalCopy {
         let rows = cluster.query_with_retry(&[
             json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app]),
             json!([
-                "SELECT id, path, page_size, mode, bytes FROM quorlite_run_file WHERE app=?",
+                "SELECT id, path, page_size, bytes FROM quorlite_run_file WHERE app=?",
                 self.app
             ]),
         ])?;
         for row in &rows[1] {
             let id = integer_column(row, 0);
-            let bytes = row.get(4).and_then(serde_json::Value::as_i64);
+            let bytes = row.get(3).and_then(serde_json::Value::as_i64);
             if !self.files.contains_key(&id) {
                 self.create_file(id, row)?;
             }
@@ -216,6 +226,12 @@ impl LocalCopy {
     }
 
     fn create_file(&mut self, id: i64, row: &JsonRow) -> io::Result<()> {
+        let path = row[1].as_str().unwrap_or_default().to_owned();
+        if !is_contained(Path::new(&path)) {
+            return Err(io::Error::other(format!(
+                "database {path} is outside the data directory"
+            )));
+        }
         let content = File::options()
             .create(true)
             .truncate(true)
@@ -223,9 +239,8 @@ impl LocalCopy {
             .write(true)
             .open(self.dir.join(id.to_string()))?;
         let file = StoredFile {
-            path: row[1].as_str().unwrap_or_default().to_owned(),
+            path,
             page_size: integer_column(row, 2) as u32,
-            mode: integer_column(row, 3) as u32,
             length: None,
             is_removed: false,
             content,
@@ -235,8 +250,8 @@ impl LocalCopy {
     }
 
     /// Adds a file that the owner has just created in the cluster.
-    pub fn add_file(&mut self, id: i64, path: &str, page_size: u32, mode: u32) -> io::Result<()> {
-        let row = vec![json!(id), json!(path), json!(page_size), json!(mode)];
+    pub fn add_file(&mut self, id: i64, path: &str, page_size: u32) -> io::Result<()> {
+        let row = vec![json!(id), json!(path), json!(page_size)];
         self.create_file(id, &row)
     }
 
@@ -327,7 +342,8 @@ impl LocalCopy {
                 ..PendingRows::default()
             };
         }
-        if !row[4].is_null() {
+        // A row without a file marks a takeover or a change to the manifest.
+        if !row[3].is_null() {
             let (file, body) = (integer_column(row, 3), decode_blob(&row[4])?);
             if !self.files.contains_key(&file) {
                 self.fetch_new_files(cluster)?;
@@ -347,7 +363,7 @@ impl LocalCopy {
 
     fn fetch_new_files(&mut self, cluster: &ClusterClient) -> Result<(), CopyError> {
         let query = json!([
-            "SELECT id, path, page_size, mode FROM quorlite_run_file WHERE app=?",
+            "SELECT id, path, page_size FROM quorlite_run_file WHERE app=?",
             self.app
         ]);
         for row in &cluster.query_with_retry(&[query])?[0] {
@@ -428,6 +444,13 @@ impl LocalCopy {
             .iter()
             .filter(|(_, file)| file.length.is_some() || file.is_removed);
         committed.map(|(id, file)| (file.path.clone(), *id)).collect()
+    }
+
+    /// Maps the path of each file that currently exists to its ID.
+    pub fn live_files(&self) -> BTreeMap<String, i64> {
+        let mut files = self.latest_files();
+        files.retain(|_, id| self.files[id].length.is_some());
+        files
     }
 
     /// Reads a page. Returns `None` if the file does not contain the whole page.

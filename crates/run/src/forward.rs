@@ -20,39 +20,44 @@ const OWNER_WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay before retrying to bind, accept or connect.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Forwards a local port to the application, until [`Forwarder::stop`] closes the port and all connections.
+/// The current owner's epoch, and the `HOST:PORT` of its application. The address is empty if there is no owner.
+type Target = (i64, String);
+
+/// Forwards a local port to the application. Dropping the forwarder closes the port and all connections.
 pub struct Forwarder {
-    target: watch::Sender<String>,
+    runtime: Handle,
+    target: watch::Sender<Target>,
     task: JoinHandle<()>,
 }
 
 impl Forwarder {
     /// Starts listening on `port` on all interfaces.
     pub fn start(runtime: &Handle, port: u16) -> Forwarder {
-        let (target, targets) = watch::channel(String::new());
-        let task = runtime.spawn(accept_connections(port, targets));
-        Forwarder { target, task }
+        let (target, targets) = watch::channel(Target::default());
+        Forwarder {
+            runtime: runtime.clone(),
+            target,
+            task: runtime.spawn(accept_connections(port, targets)),
+        }
     }
 
-    /// Sets the `HOST:PORT` to forward connections to. Pass an empty string while no machine is running the
-    /// application.
-    pub fn set_target(&self, address: &str) {
-        self.target.send_if_modified(|target| {
-            let is_new = target != address;
-            address.clone_into(target);
-            is_new
-        });
-    }
-
-    /// Closes the listener and all connections. Blocks until the port is free, so that the application can bind it.
-    pub fn stop(self, runtime: &Handle) {
-        self.task.abort();
-        // Joining an aborted task returns a cancellation error, which is expected.
-        let _ = runtime.block_on(self.task);
+    /// Sets the destination of new connections, and closes all connections to owners with another epoch.
+    pub fn set_target(&self, new: Target) {
+        self.target
+            .send_if_modified(|target| std::mem::replace(target, new) != *target);
     }
 }
 
-async fn accept_connections(port: u16, targets: watch::Receiver<String>) {
+impl Drop for Forwarder {
+    /// Blocks until the port is free, so that the application can bind it.
+    fn drop(&mut self) {
+        self.task.abort();
+        // Joining an aborted task returns a cancellation error, which is expected.
+        let _ = self.runtime.block_on(&mut self.task);
+    }
+}
+
+async fn accept_connections(port: u16, targets: watch::Receiver<Target>) {
     let listener = bind_with_retry(port).await;
     let mut connections = tokio::task::JoinSet::new();
     loop {
@@ -92,23 +97,27 @@ async fn bind_with_retry(port: u16) -> TcpListener {
     }
 }
 
-async fn forward_connection(mut client: TcpStream, mut targets: watch::Receiver<String>) {
+async fn forward_connection(mut client: TcpStream, mut targets: watch::Receiver<Target>) {
     let connected = timeout(OWNER_WAIT_TIMEOUT, async {
         loop {
-            let target = targets.borrow_and_update().clone();
+            let (epoch, target) = targets.borrow_and_update().clone();
             if !target.is_empty()
                 && let Ok(Ok(server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(&target)).await
             {
-                return server;
+                return (epoch, server);
             }
             // The application is not reachable, e.g. because it is still starting or a failover is in progress. Retry
             // after a delay, or as soon as the target address changes.
             let _ = timeout(RETRY_DELAY, targets.changed()).await;
         }
     });
-    if let Ok(mut server) = connected.await {
+    if let Ok((epoch, mut server)) = connected.await {
         let _ = server.set_nodelay(true);
         let _ = client.set_nodelay(true);
-        let _ = copy_bidirectional(&mut client, &mut server).await;
+        // A machine that has lost power never closes its connections, so an idle client would wait forever.
+        tokio::select! {
+            _ = copy_bidirectional(&mut client, &mut server) => {}
+            _ = targets.wait_for(|(current, _)| *current != epoch) => {}
+        }
     }
 }

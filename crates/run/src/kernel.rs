@@ -246,7 +246,7 @@ impl SeccompListener {
 ///
 /// # Errors
 ///
-/// Fails if the process has exited or the address is not mapped.
+/// Returns `EFAULT` if the address is not mapped, `EPERM` if access is denied, and `ESRCH` if the process has exited.
 pub fn read_memory(thread: u32, address: u64, out: &mut [u8]) -> io::Result<()> {
     let thread = libc::pid_t::try_from(thread).map_err(io::Error::other)?;
     let local = libc::iovec {
@@ -263,7 +263,7 @@ pub fn read_memory(thread: u32, address: u64, out: &mut [u8]) -> io::Result<()> 
     let read = unsafe { libc::process_vm_readv(thread, &raw const local, 1, &raw const remote, 1, 0) };
     match usize::try_from(read) {
         Ok(read) if read == out.len() => Ok(()),
-        Ok(_) => Err(io::ErrorKind::UnexpectedEof.into()),
+        Ok(_) => Err(io::Error::from_raw_os_error(libc::EFAULT)),
         Err(_) => Err(io::Error::last_os_error()),
     }
 }

@@ -6,23 +6,29 @@
 //!
 //! ```text
 //!  application ──system call──► syscalls ──► tracker ──► owner ──INSERT──► cluster
-//!                                              │           │                  │
-//!                                             wal        delta                ▼
-//!                                                                    copy on each machine
+//!       │                                      │           ▲                  │
+//!       └──────inotify, scans──────────────► files ────────┘                  ▼
+//!                                                          copy, chunks ──► plan ──► install
 //! ```
 //!
 //! This crate is a client of the HTTP API, and requires Linux.
 
+mod admin;
+mod chunks;
 mod cluster;
 mod copy;
+mod database;
 mod delta;
-mod file_watcher;
+mod files;
 mod forward;
 mod guard;
+mod install;
 mod kernel;
 mod local;
+mod manifest;
 mod owner;
-mod status;
+mod plan;
+mod replicator;
 mod supervisor;
 mod syscalls;
 mod tracker;
@@ -31,10 +37,10 @@ mod wal;
 use std::io;
 use std::path::{Path, PathBuf};
 
+pub use crate::admin::{StatusFormat, export_application, move_application, remove_application, status};
 pub use crate::cluster::{ClusterAccess, ClusterError};
 pub use crate::guard::{GUARD_FLAG, main as guard};
-pub use crate::status::status;
-pub use crate::supervisor::{RunOptions, UnknownDatabasePolicy, run};
+pub use crate::supervisor::{LocalChangePolicy, RunOptions, run};
 
 /// A fatal error of `quorlite run`. The message includes a hint if the operator can fix the cause.
 #[derive(Debug, thiserror::Error)]

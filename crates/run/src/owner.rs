@@ -8,7 +8,8 @@
 //! | `quorlite_run_app` | one row per application: owner, epoch, heartbeat counter, and last compacted log key (`fold`) |
 //! | `quorlite_run_log` | commits, with consecutive keys that start at `application ID << 48` |
 //! | `quorlite_run_page` | all pages as of the last compaction, keyed by `(file ID << 32) + page` |
-//! | `quorlite_run_file` | each file's path, and its length as of the last compaction |
+//! | `quorlite_run_file` | each database's path, and its length as of the last compaction |
+//! | `quorlite_run_entry`, `quorlite_run_chunk` | ordinary files ([`crate::manifest`]) |
 //! | `quorlite_run_copy` | the replication progress of each standby |
 //!
 //! Invariants:
@@ -19,8 +20,8 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -36,14 +37,18 @@ mod tests;
 /// The tables that all applications share.
 const SCHEMA: &[&str] = &[
     "CREATE TABLE IF NOT EXISTS quorlite_run_app(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, \
-     epoch INTEGER NOT NULL, owner TEXT, beat INTEGER NOT NULL, fold INTEGER NOT NULL)",
+     epoch INTEGER NOT NULL, owner TEXT, beat INTEGER NOT NULL, fold INTEGER NOT NULL, successor INTEGER, \
+     is_importing INTEGER)",
     "CREATE TABLE IF NOT EXISTS quorlite_run_log(k INTEGER PRIMARY KEY, epoch INTEGER NOT NULL, more INTEGER NOT NULL, \
      file INTEGER, body BLOB)",
     "CREATE TABLE IF NOT EXISTS quorlite_run_page(k INTEGER PRIMARY KEY, seq INTEGER NOT NULL, data BLOB NOT NULL)",
     "CREATE TABLE IF NOT EXISTS quorlite_run_file(id INTEGER PRIMARY KEY AUTOINCREMENT, app INTEGER NOT NULL, \
-     path TEXT NOT NULL, page_size INTEGER NOT NULL, mode INTEGER NOT NULL, bytes INTEGER)",
-    "CREATE TABLE IF NOT EXISTS quorlite_run_copy(app INTEGER, machine TEXT, k INTEGER NOT NULL, seen INTEGER NOT NULL, \
-     PRIMARY KEY(app, machine)) WITHOUT ROWID",
+     path TEXT NOT NULL, page_size INTEGER NOT NULL, bytes INTEGER)",
+    "CREATE TABLE IF NOT EXISTS quorlite_run_entry(app INTEGER, path BLOB, entry TEXT NOT NULL, \
+     PRIMARY KEY(app, path))",
+    "CREATE TABLE IF NOT EXISTS quorlite_run_chunk(app INTEGER, hash TEXT, data BLOB NOT NULL, PRIMARY KEY(app, hash))",
+    "CREATE TABLE IF NOT EXISTS quorlite_run_copy(app INTEGER, machine TEXT, address TEXT, epoch INTEGER NOT NULL, \
+     k INTEGER NOT NULL, seen INTEGER NOT NULL, PRIMARY KEY(app, machine, address)) WITHOUT ROWID",
 ];
 
 /// The first statement of every compaction request. The statement fails the transaction unless the given epoch still
@@ -57,16 +62,13 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Number of log rows (normally one per commit) that triggers a compaction. This limits how much of the log a new owner
 /// has to replay.
 const COMMITS_PER_COMPACTION: usize = 2000;
-/// Delay between the creation of a file and the compaction that it triggers. `quorlite run status` lists a file only
-/// after a compaction has recorded its length.
-const NEW_FILE_COMPACTION_DELAY: Duration = Duration::from_secs(5);
 /// A compaction is triggered when the log rows written since the last compaction total this many bytes.
 const BYTES_PER_COMPACTION: usize = 64 * 1024 * 1024;
 /// Target total size in bytes of the pages in one compaction request. The size is small because the application's
 /// commits wait while the cluster applies the request.
 const COMPACTION_REQUEST_BYTES: usize = 256 * 1024;
-/// Delay before retrying a compaction request that the cluster rejected.
-const COMPACTION_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Delay before retrying a compaction or upload request that the cluster rejected.
+const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Number of log rows deleted per request.
 const ROWS_PER_DELETION: usize = 50;
 
@@ -82,8 +84,8 @@ pub enum OwnerError {
          backup"
     )]
     CommitsLost,
-    /// The local copy could not be read or written.
-    #[error("could not access the local copy of the replicated files: {0}")]
+    /// A local file could not be read or written.
+    #[error("could not replicate the data directory: {0}")]
     Disk(#[from] io::Error),
     /// The cluster rejected a request.
     #[error(transparent)]
@@ -96,12 +98,24 @@ pub struct Application {
     /// The application's ID.
     pub id: i64,
     /// Random ID of the `quorlite run` process that took over most recently, which serves as that process's fencing
-    /// token. It is 0 before the first takeover.
+    /// token. It is 0 before the first takeover, and negative while the application is being removed.
     pub epoch: i64,
     /// Address and name of the owner as JSON. Empty if there is no owner, e.g. after a clean shutdown.
     pub owner: String,
     /// A counter that the owner increments once per second.
     pub heartbeat: i64,
+    /// Epoch of the standby that `quorlite run move` has selected as the next owner.
+    pub successor: Option<i64>,
+    /// Whether an import has started and not finished, so that the cluster may have only some of the files.
+    pub is_importing: bool,
+}
+
+impl Application {
+    /// Returns a text field of the owner's description, or an empty string if there is no owner.
+    pub fn owner_field(&self, name: &str) -> String {
+        let owner: Value = serde_json::from_str(&self.owner).unwrap_or_default();
+        owner[name].as_str().unwrap_or_default().to_owned()
+    }
 }
 
 /// Creates the tables and the application's row if they do not exist, and returns the application's ID.
@@ -127,7 +141,7 @@ pub fn register_application(cluster: &ClusterClient, name: &str) -> Result<i64, 
 /// Reads the application's row, without retrying.
 pub fn read_application(cluster: &ClusterClient, id: i64) -> Result<Application, ClusterError> {
     let rows = cluster.query(&[json!([
-        "SELECT epoch, owner, beat FROM quorlite_run_app WHERE id=?",
+        "SELECT epoch, owner, beat, successor, is_importing FROM quorlite_run_app WHERE id=?",
         id
     ])])?;
     let row = rows[0]
@@ -138,6 +152,8 @@ pub fn read_application(cluster: &ClusterClient, id: i64) -> Result<Application,
         epoch: integer_column(row, 0),
         owner: row[1].as_str().unwrap_or_default().to_owned(),
         heartbeat: integer_column(row, 2),
+        successor: row[3].as_i64(),
+        is_importing: integer_column(row, 4) != 0,
     })
 }
 
@@ -153,7 +169,8 @@ pub fn take_over(cluster: &ClusterClient, seen: &Application, epoch: i64, owner:
     let id = seen.id;
     let statements = [
         json!([
-            "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND beat=? THEN ? END, owner=?, beat=beat+1 WHERE id=?",
+            "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND beat=? THEN ? END, owner=?, beat=beat+1, \
+             successor=NULL WHERE id=?",
             seen.epoch,
             seen.heartbeat,
             epoch,
@@ -167,13 +184,15 @@ pub fn take_over(cluster: &ClusterClient, seen: &Application, epoch: i64, owner:
             first_log_key(id + 1) - 1,
             id
         ]),
+        json!(["DELETE FROM quorlite_run_copy WHERE app=? AND epoch=?", id, epoch]),
     ];
     cluster.execute(&statements).map(drop)
 }
 
 /// Stores an application's commits in the cluster.
 pub struct Owner {
-    cluster: ClusterClient,
+    /// The connection that commits use.
+    pub cluster: ClusterClient,
     app: i64,
     epoch: i64,
     /// The local copy of the replicated files, as of the last commit.
@@ -181,8 +200,6 @@ pub struct Owner {
     commits_since_compaction: usize,
     bytes_since_compaction: usize,
     compacting: Option<CompactingPages>,
-    /// Creation time of the oldest file whose length is not yet recorded in `quorlite_run_file`.
-    new_file_since: Option<Instant>,
 }
 
 /// The pages that the running compaction has yet to upload, keyed by file ID and page number. The value is the page's
@@ -205,7 +222,6 @@ impl Owner {
             copy,
             bytes_since_compaction: 0,
             compacting: None,
-            new_file_since: None,
         }
     }
 
@@ -218,13 +234,29 @@ impl Owner {
         }
     }
 
+    /// Returns the application's ID and this owner's epoch.
+    pub fn lease(&self) -> (i64, i64) {
+        (self.app, self.epoch)
+    }
+
+    /// Executes `statements` in the same transaction as an empty log row. Like a commit, they therefore take effect
+    /// exactly once, in log order, and only while this machine is the owner.
+    pub fn commit_statements(&mut self, statements: Vec<JsonStatement>) -> Result<(), OwnerError> {
+        self.append_row((None, &[]), false, statements)
+    }
+
+    /// Sets [`Application::is_importing`].
+    pub fn set_importing(&mut self, is_importing: bool) -> Result<(), OwnerError> {
+        let sql = "UPDATE quorlite_run_app SET is_importing=? WHERE id=?";
+        self.commit_statements(vec![json!([sql, i64::from(is_importing), self.app])])
+    }
+
     /// Creates a file in the cluster and returns its ID. The file has no content until its first commit.
-    pub fn create_file(&mut self, path: &str, page_size: u32, mode: u32) -> Result<i64, OwnerError> {
+    pub fn create_file(&mut self, path: &str, page_size: u32) -> Result<i64, OwnerError> {
         let insert = json!([
-            "INSERT INTO quorlite_run_file(app, path, page_size, mode) SELECT id, ?, ?, ? FROM quorlite_run_app WHERE id=? AND epoch=?",
+            "INSERT INTO quorlite_run_file(app, path, page_size) SELECT id, ?, ? FROM quorlite_run_app WHERE id=? AND epoch=?",
             path,
             page_size,
-            mode,
             self.app,
             self.epoch
         ]);
@@ -234,18 +266,25 @@ impl Owner {
             return Err(OwnerError::TakenOver);
         }
         let id = results[0]["last_insert_id"].as_i64().unwrap_or_default();
-        self.copy.add_file(id, path, page_size, mode)?;
-        self.new_file_since.get_or_insert_with(Instant::now);
+        self.copy.add_file(id, path, page_size)?;
         Ok(id)
     }
 
     /// Appends a row to the log. Retries until the row is stored, ownership is lost, or the cluster turns out to have
-    /// lost commits. `has_more` marks a row that is not the last of its commit.
-    fn append_row(&mut self, file: i64, body: &[u8], has_more: bool) -> Result<(), OwnerError> {
+    /// lost commits. `has_more` marks a row that is not the last of its commit. `statements` run in the same
+    /// transaction.
+    fn append_row(
+        &mut self,
+        (file, body): (Option<i64>, &[u8]),
+        has_more: bool,
+        mut statements: Vec<JsonStatement>,
+    ) -> Result<(), OwnerError> {
         let k = self.copy.last_key + 1;
-        // If the previous row is missing or has another epoch, the subquery yields NULL and the insert fails.
+        // If the previous row is missing or has another epoch, the subquery yields NULL and the insert fails. Comparing
+        // with `fold` rejects a delayed duplicate of a row that compaction has already deleted.
         let insert = json!([
-            "INSERT INTO quorlite_run_log VALUES(?, (SELECT epoch FROM quorlite_run_log WHERE k=? AND epoch=?), ?, ?, ?)",
+            "INSERT INTO quorlite_run_log VALUES(?, (SELECT epoch FROM quorlite_run_log WHERE k=? AND epoch=? AND \
+             k>=(SELECT fold FROM quorlite_run_app WHERE id=k>>48)), ?, ?, ?)",
             k,
             k - 1,
             self.epoch,
@@ -253,9 +292,10 @@ impl Owner {
             file,
             encode_blob(body)
         ]);
+        statements.insert(0, insert);
         let mut is_logged = false;
         loop {
-            match with_retry(|| self.cluster.execute(std::slice::from_ref(&insert))) {
+            match with_retry(|| self.cluster.execute(&statements)) {
                 Ok(_) => break,
                 Err(failure) => {
                     if self.check_row_stored(k)? {
@@ -417,7 +457,7 @@ impl CommitWriter<'_> {
     /// last row of its commit.
     fn queue_row(&mut self, file: i64, encoder: DeltaEncoder) -> Result<(), OwnerError> {
         if let Some((file, body)) = self.buffered_row.replace((file, encoder.finish()?)) {
-            self.owner.append_row(file, &body, true)?;
+            self.owner.append_row((Some(file), &body), true, Vec::new())?;
         }
         Ok(())
     }
@@ -427,7 +467,7 @@ impl CommitWriter<'_> {
     pub fn finish(mut self) -> Result<(), OwnerError> {
         self.finish_file()?;
         if let Some((file, body)) = self.buffered_row.take() {
-            self.owner.append_row(file, &body, false)?;
+            self.owner.append_row((Some(file), &body), false, Vec::new())?;
             self.owner.copy.remove_superseded_files();
         }
         Ok(())
@@ -452,7 +492,7 @@ struct CompactionPlan {
 /// released during requests to the cluster, so that commits can continue.
 pub fn compact_if_due<T>(
     cluster: &ClusterClient,
-    lock: &Arc<Mutex<T>>,
+    lock: &Mutex<T>,
     owner: fn(&mut T) -> &mut Owner,
 ) -> Result<(), OwnerError> {
     let locked = || lock.lock().unwrap_or_else(PoisonError::into_inner);
@@ -500,7 +540,7 @@ pub fn compact_if_due<T>(
         if statements.len() == 1 {
             break;
         }
-        send_compaction_request(cluster, &statements)?;
+        execute_until_accepted(cluster, &statements)?;
     }
     finish_compaction(cluster, app, epoch, &plan)?;
     let mut guard = locked();
@@ -512,20 +552,12 @@ pub fn compact_if_due<T>(
 
 impl Owner {
     fn plan_compaction(&mut self) -> Option<CompactionPlan> {
-        let has_new_file = self
-            .new_file_since
-            .is_some_and(|since| since.elapsed() > NEW_FILE_COMPACTION_DELAY);
-        let is_due = has_new_file
-            || self.commits_since_compaction >= COMMITS_PER_COMPACTION
+        let is_due = self.commits_since_compaction >= COMMITS_PER_COMPACTION
             || self.bytes_since_compaction >= BYTES_PER_COMPACTION;
         if !is_due || self.copy.last_key <= self.copy.compacted_through {
             return None;
         }
-        (
-            self.commits_since_compaction,
-            self.bytes_since_compaction,
-            self.new_file_since,
-        ) = (0, 0, None);
+        (self.commits_since_compaction, self.bytes_since_compaction) = (0, 0);
         let pages: Vec<(i64, u32)> = std::mem::take(&mut self.copy.uncompacted).into_keys().collect();
         self.compacting = Some(pages.iter().map(|page| (*page, None)).collect());
         let files = self.copy.latest_files().into_values();
@@ -559,7 +591,7 @@ fn finish_compaction(cluster: &ClusterClient, app: i64, epoch: i64, plan: &Compa
             page_key(*file, u32::MAX)
         ]));
     }
-    if let Err(error) = send_compaction_request(cluster, &statements) {
+    if let Err(error) = execute_until_accepted(cluster, &statements) {
         // `COMPACTION_FENCING_SQL` also fails if an earlier attempt of this request succeeded but its response was
         // lost. Check for that case.
         let query = json!(["SELECT epoch, fold FROM quorlite_run_app WHERE id=?", app]);
@@ -610,7 +642,7 @@ fn delete_obsolete_data(cluster: &ClusterClient, app: i64, previous: i64) -> Res
 }
 
 /// Repeats a `DELETE` until it affects no rows.
-fn repeat_delete_until_done(cluster: &ClusterClient, statement: &JsonStatement) -> Result<(), ClusterError> {
+pub fn repeat_delete_until_done(cluster: &ClusterClient, statement: &JsonStatement) -> Result<(), ClusterError> {
     while with_retry(|| cluster.execute(std::slice::from_ref(statement)))?[0]["rows_affected"]
         .as_i64()
         .is_some_and(|rows| rows > 0)
@@ -618,20 +650,20 @@ fn repeat_delete_until_done(cluster: &ClusterClient, statement: &JsonStatement) 
     Ok(())
 }
 
-/// Sends one compaction request, which must start with [`COMPACTION_FENCING_SQL`]. Returns [`OwnerError::TakenOver`] if
-/// that statement fails. Retries after any other error, e.g. a full disk, because delaying a compaction is harmless.
-fn send_compaction_request(cluster: &ClusterClient, statements: &[JsonStatement]) -> Result<(), OwnerError> {
+/// Sends a compaction or upload request. Returns [`OwnerError::TakenOver`] if [`COMPACTION_FENCING_SQL`] fails. Retries
+/// after any other error, e.g. a full disk.
+pub fn execute_until_accepted(cluster: &ClusterClient, statements: &[JsonStatement]) -> Result<(), OwnerError> {
     let mut is_logged = false;
     loop {
         match with_retry(|| cluster.execute(statements)) {
             Ok(_) => return Ok(()),
             Err(ClusterError::Rejected(reason)) if reason.contains("NOT NULL") => return Err(OwnerError::TakenOver),
             Err(failure) if !is_logged => {
-                log_message(&format!("could not compact the commit log and will retry: {failure}"));
+                log_message(&format!("the cluster rejected a write; retrying: {failure}"));
                 is_logged = true;
             }
             Err(_) => {}
         }
-        std::thread::sleep(COMPACTION_RETRY_DELAY);
+        std::thread::sleep(REJECTED_RETRY_DELAY);
     }
 }

@@ -15,34 +15,35 @@
 //! The lease only limits how long a former owner can serve stale reads. Writes are safe without it: each owner has a
 //! unique ID, its epoch, and the cluster accepts commits only from the current epoch (see [`crate::owner`]).
 
+mod data_dir;
+
 use std::io::IsTerminal as _;
 use std::net::UdpSocket;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use ring::rand::SecureRandom as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::Error;
 use crate::cluster::{ClusterAccess, ClusterClient, ClusterError, integer_column, log_message};
 use crate::copy::{CopyError, LocalCopy, first_log_key};
-use crate::file_watcher::FileWatcher;
 use crate::forward::Forwarder;
 use crate::guard::{Guard, GuardCommand};
-use crate::local::{
-    LocalDatabase, SavedState, StateDir, find_databases, find_process_using_databases, find_symlinked_database,
-};
-use crate::owner::{Application, Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
+use crate::local::{Baseline, SavedState, StateDir};
+use crate::manifest::{DataDir, Manifest};
+use crate::owner::{Application, OwnerError, read_application, register_application, take_over};
+use crate::replicator::{ReconcileScope, Replicator};
 use crate::syscalls::SyscallHandler;
-use crate::tracker::{Tracker, TrackerError, has_hot_journal};
+use crate::tracker::{Tracker, TrackerError};
 
 /// Interval between heartbeats. The owner is the machine that runs the application, and each heartbeat renews its
 /// lease.
@@ -50,12 +51,14 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The owner suspends its application if no heartbeat has succeeded for this long.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A standby takes over after this long without a heartbeat. Must exceed [`HEARTBEAT_TIMEOUT`].
-const LEASE_DURATION: Duration = Duration::from_secs(3);
+pub const LEASE_DURATION: Duration = Duration::from_secs(3);
 /// How often a standby polls the cluster.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often the owner checks whether compaction is due.
-const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// How often a standby reports its replication progress to the cluster.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the owner stores changes to small files, and checks for large files to upload and for a due compaction.
+const BACKGROUND_INTERVAL: Duration = Duration::from_millis(200);
+/// How often the owner scans the whole data directory.
+const SCAN_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a standby reports its replication progress to the cluster, and downloads new chunks.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// How long to wait for the lock on `.quorlite/lock`. After a supervisor exits, its guard (the child process that
 /// starts and kills the application) holds that lock until it has killed the application.
@@ -76,25 +79,26 @@ pub struct RunOptions {
     pub name: String,
     /// Directory that contains the application's databases.
     pub dir: PathBuf,
+    /// Patterns for paths in `dir` that are neither replicated nor modified.
+    pub excludes: Vec<String>,
     /// Port that the application listens on.
     pub port: Option<u16>,
     /// Address that other machines use to reach the application. Detected automatically if `None`.
     pub address: Option<String>,
-    /// What to do with local databases that the cluster does not recognize.
-    pub unknown_databases: UnknownDatabasePolicy,
+    /// What to do with local changes that the cluster does not have.
+    pub local_changes: LocalChangePolicy,
     /// The application's command line.
     pub command: Vec<String>,
 }
 
-/// What to do with local databases that the cluster does not recognize: databases that it does not have, or that were
-/// modified while `quorlite run` was not supervising the application.
+/// What to do with changes that were made to the data directory while `quorlite run` was not running the application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UnknownDatabasePolicy {
-    /// Exit with an error.
-    Reject,
-    /// Replace the cluster's databases with the local databases (`--import`).
+pub enum LocalChangePolicy {
+    /// Adopt edits to ordinary files, and exit with an error if a database was changed or a file was deleted.
+    Cautious,
+    /// Replace the cluster's files with the local files (`--import`).
     Import,
-    /// Move the local databases to `.quorlite/kept-TIME` and use the cluster's databases (`--discard`).
+    /// Move the changed files to `.quorlite/kept-TIME` and use the cluster's files (`--discard`).
     Discard,
 }
 
@@ -103,19 +107,19 @@ pub enum UnknownDatabasePolicy {
 pub enum SupervisorEvent {
     /// The application has exited.
     Exited(std::io::Result<ExitStatus>),
-    /// Replication failed, so the application must be killed.
+    /// Replication failed or another machine has taken over, so the application must be killed.
     Failed(TrackerError),
-    /// Another machine has taken over.
-    OwnershipLost,
-    /// The supervisor received a signal.
-    Signal(GuardCommand),
+    /// An operator has run `quorlite run move`.
+    MoveRequested,
+    /// The supervisor received a signal, and forwards it with this command.
+    Signal(SignalKind, GuardCommand),
 }
 
 /// What the supervisor does after the application has exited.
 enum NextStep {
     /// Exit with this code.
     Exit(i32),
-    /// Become a standby of the machine that took over.
+    /// Become a standby.
     Standby,
 }
 
@@ -140,13 +144,18 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
     let mut supervisor = Supervisor {
         access,
         options,
-        dir,
+        dir: DataDir {
+            root: dir,
+            excludes: options.excludes.clone(),
+        },
         state_dir,
         cluster,
         app,
         epoch: generate_epoch()?,
         runtime,
-        is_import: false,
+        baseline: Baseline::Unknown,
+        local: Manifest::new(),
+        is_cluster_behind: false,
         previous_state: None,
         is_running,
         file_limit,
@@ -163,7 +172,13 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
             // for the killed application's system calls.
             drop(supervisor);
             let _ = setrlimit(Resource::Nofile, file_limit);
-            let error = Command::new("/proc/self/exe").args(std::env::args_os().skip(1)).exec();
+            // `--import` and `--discard` apply only to the files that existed when the operator passed them.
+            let args: Vec<String> = std::env::args().skip(1).collect();
+            let (flags, command) = args.split_at(args.iter().position(|arg| arg == "--").unwrap_or(args.len()));
+            let flags = flags
+                .iter()
+                .filter(|flag| !matches!(flag.split('=').next(), Some("--import" | "--discard")));
+            let error = Command::new("/proc/self/exe").args(flags).args(command).exec();
             Err(Error::system("restart as a standby")(error))
         }
     }
@@ -173,7 +188,7 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
 struct Supervisor<'a> {
     access: &'a Arc<ClusterAccess>,
     options: &'a RunOptions,
-    dir: PathBuf,
+    dir: DataDir,
     state_dir: StateDir,
     cluster: ClusterClient,
     app: i64,
@@ -181,11 +196,14 @@ struct Supervisor<'a> {
     /// current owner's epoch. Epochs are compared for equality and have no order.
     epoch: i64,
     runtime: Runtime,
-    /// Whether the local databases replace the cluster's databases.
-    is_import: bool,
+    baseline: Baseline,
+    /// The data directory as of the last call to [`Supervisor::plan_start`].
+    local: Manifest,
+    /// Whether the cluster was missing commits that this machine had seen when this process started.
+    is_cluster_behind: bool,
     /// The state that the previous supervisor on this machine saved.
     previous_state: Option<SavedState>,
-    /// Whether the application is running. Signals are forwarded to the application only while this is `true`.
+    /// Whether the application has been started. From then on, signals do not interrupt the final synchronization.
     is_running: Arc<AtomicBool>,
     /// The original open file limit, which the application inherits.
     file_limit: Rlimit,
@@ -195,36 +213,44 @@ impl Supervisor<'_> {
     /// Runs as a standby: keeps a local copy of the replicated files up to date, and takes over when the owner's lease
     /// expires. Returns the copy once this machine is the owner.
     fn run_standby(&mut self) -> Result<LocalCopy, Error> {
-        let mut dir_state = self.inspect_data_dir()?;
+        self.load_saved_state()?;
         let address = self.advertised_address();
-        let mut forwarder = self
+        let forwarder = self
             .options
             .port
             .map(|port| Forwarder::start(self.runtime.handle(), port));
         let mut copy = self.fetch_copy_with_retry()?;
+        let is_import = self.check_data_dir(&copy)?;
+        // If the cluster has lost commits, do not start the application from the older state, unless an operator has
+        // chosen that state or another machine is seen running the application.
+        let is_cautious = self.options.local_changes == LocalChangePolicy::Cautious;
+        let mut needs_operator = self.is_cluster_behind && is_cautious;
+        let _prefetch = self.start_chunk_prefetch()?;
         let mut monitor = LeaseMonitor::default();
         let mut reported: Option<Instant> = None;
         loop {
             match read_application(&self.cluster, self.app) {
                 // An earlier takeover request succeeded, although its response was lost.
-                Ok(seen) if seen.epoch == self.epoch => break,
+                Ok(seen) if seen.epoch == self.epoch => return Ok(copy),
                 Ok(seen) => {
                     let is_available =
-                        self.is_previous_supervisor_owner(&seen) || monitor.observe_and_check_expiry(&seen);
-                    self.check_unknown_databases(&dir_state.unknown, &monitor, &seen, copy.latest_files().is_empty())?;
+                        self.is_previous_supervisor_owner(&seen) || monitor.observe_and_check_expiry(&seen, self.epoch);
+                    check_takeover_allowed(&seen, is_import && monitor.has_seen_live_owner)?;
                     if let Some(forwarder) = &forwarder {
-                        let target = parse_owner_address(&seen.owner);
                         // Never forward to this machine's own address. Only the forwarder listens there, so the
                         // connection would loop.
-                        forwarder.set_target(if target == address { "" } else { &target });
+                        let target = Some(seen.owner_field("address")).filter(|target| *target != address);
+                        forwarder.set_target((seen.epoch, target.unwrap_or_default()));
                     }
                     monitor.log_owner_if_changed(&seen);
-                    if is_available && dir_state.needs_operator && !monitor.has_seen_live_owner {
-                        monitor.log_manual_start_required();
-                    } else if is_available && self.cluster_has_all_commits(&copy)? {
+                    if is_available && seen.is_importing && is_cautious {
+                        monitor.log_manual_start_required("an import was interrupted");
+                    } else if is_available && needs_operator && !monitor.has_seen_live_owner {
+                        monitor.log_manual_start_required("the cluster has lost commits");
+                    } else if is_available && !self.is_cluster_behind(self.app, copy.last_row())? {
                         let owner = json!({"machine": machine_name(), "address": address, "since": unix_seconds_now()});
                         match take_over(&self.cluster, &seen, self.epoch, &owner) {
-                            Ok(()) => break,
+                            Ok(()) => return Ok(copy),
                             Err(failure @ ClusterError::Denied(_)) => return Err(failure.into()),
                             // Either another machine took over first, or the outcome is unknown and the next poll will
                             // reveal the owner.
@@ -242,92 +268,27 @@ impl Supervisor<'_> {
                 Err(CopyError::Stale) => {
                     if self.is_cluster_behind(self.app, copy.last_row())? {
                         log_message(CLUSTER_BEHIND_MESSAGE);
-                        (dir_state.needs_operator, monitor) = (true, LeaseMonitor::default());
+                        (needs_operator, monitor) = (true, LeaseMonitor::default());
+                        // The cluster may no longer have the files that this machine synchronized.
+                        self.save_baseline(Baseline::Unclean(Manifest::new()))?;
                     }
                     copy = self.fetch_copy_with_retry()?;
                 }
                 Err(error) => return Err(error.into()),
             }
             if reported.is_none_or(|at| at.elapsed() > REPORT_INTERVAL) {
-                self.report_progress(copy.last_key);
-                if !dir_state.needs_operator || monitor.has_seen_live_owner {
+                self.report_progress(&address, copy.last_key);
+                if !needs_operator || monitor.has_seen_live_owner {
                     self.save_standby_state(copy.last_row());
                 }
                 reported = Some(Instant::now());
             }
             std::thread::sleep(POLL_INTERVAL);
         }
-        if let Some(forwarder) = forwarder.take() {
-            forwarder.stop(self.runtime.handle());
-        }
-        Ok(copy)
     }
 
-    /// Queries the cluster and returns whether it still has every commit in `copy`.
-    fn cluster_has_all_commits(&self, copy: &LocalCopy) -> Result<bool, Error> {
-        Ok(!self.is_cluster_behind(self.app, copy.last_row())?)
-    }
-
-    /// Downloads a new local copy of the replicated files. Retries if the cluster does not respond, or if log rows that
-    /// the copy still needs are deleted during the download.
-    fn fetch_copy_with_retry(&self) -> Result<LocalCopy, Error> {
-        loop {
-            match LocalCopy::fetch(&self.cluster, self.app, &self.state_dir.copy_dir()) {
-                Err(CopyError::Stale | CopyError::Cluster(ClusterError::Unknown(_))) => {}
-                fetched => return Ok(fetched?),
-            }
-        }
-    }
-
-    /// Checks that the data directory can be replicated, loads the previous supervisor's saved state, and finds the
-    /// local databases that the cluster does not recognize. If `--discard` was given, moves those databases to
-    /// `.quorlite/kept-TIME`.
-    fn inspect_data_dir(&mut self) -> Result<DataDirState, Error> {
-        let dir = self.dir.display();
-        if let Some(link) = find_symlinked_database(&self.dir).map_err(Error::file(&self.dir))? {
-            return Err(Error::Precondition(format!(
-                "{dir}/{link} is a symbolic link, so commits to that database would not be replicated; move the \
-                 database into this directory"
-            )));
-        }
-        let found = find_databases(&self.dir).map_err(Error::file(&self.dir))?;
-        if let Some(process) = find_process_using_databases(&self.dir, &found) {
-            return Err(Error::Precondition(format!(
-                "{process} has a database in {dir} open, and its writes would not be replicated; stop that process first"
-            )));
-        }
-        let state = self
-            .state_dir
-            .read_state()
-            .filter(|state| state.name == self.options.name);
-        let is_cluster_behind = match &state {
-            Some(state) => self.is_cluster_behind(state.app, state.last_row)?,
-            None => false,
-        };
-        self.previous_state = state.filter(|state| state.app == self.app && !is_cluster_behind);
-        let unknown = if is_cluster_behind {
-            log_message(CLUSTER_BEHIND_MESSAGE);
-            found
-        } else {
-            let unknown = self.state_dir.find_unreplicated_databases(self.previous_state.as_ref());
-            unknown.map_err(Error::file(&self.dir))?
-        };
-        if self.options.unknown_databases != UnknownDatabasePolicy::Discard {
-            return Ok(DataDirState {
-                needs_operator: is_cluster_behind && unknown.is_empty(),
-                unknown,
-            });
-        }
-        if !unknown.is_empty() {
-            let kept = self
-                .state_dir
-                .preserve_databases(&unknown)
-                .map_err(Error::file(&self.dir))?;
-            log_message(&format!("moved the local databases to {}", kept.display()));
-        }
-        self.save_standby_state((first_log_key(self.app), 0));
-        self.sync_state();
-        Ok(DataDirState::default())
+    fn fetch_copy_with_retry(&self) -> Result<LocalCopy, CopyError> {
+        LocalCopy::fetch_with_retry(&self.cluster, self.app, &self.state_dir.join("copy"))
     }
 
     /// Queries the cluster and returns whether it is missing the last commit that this machine has seen. That commit is
@@ -339,78 +300,40 @@ impl Supervisor<'_> {
         }
         let rows = self.cluster.query_with_retry(&[
             json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app]),
-            json!(["SELECT epoch FROM quorlite_run_log WHERE k=?", last]),
+            // Compaction never deletes the first row of an epoch, so this finds the epoch that wrote row `last`.
+            json!([
+                "SELECT k, epoch FROM quorlite_run_log WHERE k BETWEEN ? AND ? ORDER BY k DESC LIMIT 1",
+                first_log_key(app),
+                last
+            ]),
         ])?;
         let compacted_through = rows[0].first().map_or(0, |row| integer_column(row, 0));
-        Ok(match rows[1].first() {
-            Some(row) => epoch != 0 && integer_column(row, 0) != epoch,
-            // A missing row is expected if compaction has deleted it.
-            None => last > compacted_through,
-        })
-    }
-
-    /// Decides whether to import `unknown`, the local databases that the cluster does not recognize, and sets
-    /// `is_import` accordingly. They are imported if `--import` was given or the cluster has no files yet
-    /// (`is_cluster_empty`). Fails if there are such databases and neither condition is met, or if they cannot be
-    /// imported safely.
-    fn check_unknown_databases(
-        &mut self,
-        unknown: &[LocalDatabase],
-        monitor: &LeaseMonitor,
-        seen: &Application,
-        is_cluster_empty: bool,
-    ) -> Result<(), Error> {
-        if unknown.is_empty() {
-            return Ok(());
-        }
-        self.is_import = is_cluster_empty || self.options.unknown_databases == UnknownDatabasePolicy::Import;
-        if !self.is_import {
-            return Err(Error::Precondition(unknown_databases_message(&self.dir, unknown)));
-        }
-        if let Some(database) = unknown.iter().find(|found| has_hot_journal(&self.dir, &found.path)) {
-            let path = self.dir.join(&database.path);
-            return Err(Error::Precondition(format!(
-                "{path} was not closed cleanly and has a hot journal; run `sqlite3 {path} .tables` to roll it back, \
-                 or start the application once without `quorlite run`",
-                path = path.display()
-            )));
-        }
-        if !is_cluster_empty && monitor.has_seen_live_owner && !seen.owner.is_empty() {
-            let machine = parse_owner_machine(&seen.owner);
-            return Err(Error::Precondition(format!(
-                "--import replaces the databases in the cluster, but {machine} is running the application; stop \
-                 `quorlite run` on all other machines first"
-            )));
-        }
-        Ok(())
+        let [found_key, found_epoch] = [0, 1].map(|at| rows[1].first().map_or(0, |row| integer_column(row, at)));
+        Ok(found_key != last && last > compacted_through || epoch != 0 && found_epoch != epoch)
     }
 
     /// Returns whether the cluster still lists the previous supervisor of this data directory as the owner. In that
     /// case, there is no need to wait for the lease to expire: this process holds the lock file, which proves that the
     /// previous supervisor and its application have exited.
     fn is_previous_supervisor_owner(&self, seen: &Application) -> bool {
-        let is_same =
-            |former: &SavedState| former.epoch == seen.epoch && parse_owner_machine(&seen.owner) == machine_name();
+        let is_same = |former: &SavedState| former.epoch == seen.epoch && seen.owner_field("machine") == machine_name();
         self.previous_state.as_ref().is_some_and(is_same)
     }
 
     /// Saves the position of this standby's local copy in the state file. `last` is the key and epoch of the last log
     /// row in the copy.
     fn save_standby_state(&self, last: (i64, i64)) {
-        let former = self.previous_state.as_ref();
+        self.save_state(last, self.previous_state.as_ref().map_or(0, |former| former.epoch));
+    }
+
+    fn save_state(&self, last_row: (i64, i64), epoch: i64) {
         let state = SavedState {
             name: self.options.name.clone(),
             app: self.app,
-            last_row: last,
-            epoch: former.map_or(0, |former| former.epoch),
-            last_alive: former.map_or(UNIX_EPOCH, |former| former.last_alive),
-            has_exited: former.is_none_or(|former| former.has_exited),
+            last_row,
+            epoch,
         };
-        self.save_state(&state);
-    }
-
-    fn save_state(&self, state: &SavedState) {
-        if let Err(error) = self.state_dir.write_state(state) {
+        if let Err(error) = self.state_dir.write_state(&state) {
             log_message(&format!("could not write the supervisor state file: {error}"));
         }
     }
@@ -424,26 +347,27 @@ impl Supervisor<'_> {
 
     /// Reports `last`, the key of the last log row in this machine's copy, to the cluster. `quorlite run status` uses
     /// the key to show replication lag.
-    fn report_progress(&self, last: i64) {
+    fn report_progress(&self, address: &str, last: i64) {
         let row = json!([
-            "INSERT OR REPLACE INTO quorlite_run_copy VALUES(?, ?, ?, unixepoch())",
-            self.app,
+            "INSERT OR REPLACE INTO quorlite_run_copy SELECT id, ?, ?, ?, ?, unixepoch() FROM quorlite_run_app WHERE id=?",
             machine_name(),
-            last
+            address,
+            self.epoch,
+            last,
+            self.app
         ]);
         // Ignore failures, because the report is repeated periodically.
         let _ = self.cluster.execute(&[row]);
     }
 
-    /// Installs the cluster's databases in the data directory, or imports the local databases into the cluster. Then
-    /// runs the application until the application exits or this machine loses ownership.
+    /// Synchronizes the data directory with the cluster, and then runs the application until the application exits or
+    /// this machine loses ownership.
     fn run_as_owner(
         &mut self,
         copy: LocalCopy,
         events: &Sender<SupervisorEvent>,
         received: &Receiver<SupervisorEvent>,
     ) -> Result<NextStep, Error> {
-        let last = Arc::new(AtomicI64::new(copy.last_key));
         let guard = Arc::new(OnceLock::new());
         let heartbeat = Heartbeat {
             cluster: ClusterClient::new(self.access)?.with_timeout(HEARTBEAT_INTERVAL * 4 / 5),
@@ -455,43 +379,12 @@ impl Supervisor<'_> {
         // Start heartbeats first, because catching up and copying files can take longer than the lease.
         std::thread::spawn(move || heartbeat.run());
         let copy = self.catch_up(copy)?;
-        let machine = machine_name();
-        if self.is_import
-            && self.options.unknown_databases != UnknownDatabasePolicy::Import
-            && !copy.latest_files().is_empty()
-        {
-            return Err(Error::Precondition(
-                "could not import the local databases: another machine has just imported its databases; run the \
-                 command again with --import to replace the cluster's databases, or with --discard to use the \
-                 cluster's databases"
-                    .to_owned(),
-            ));
-        }
-        if !self.is_import {
-            // Save the state first. If replacing the files is interrupted, the next supervisor must know that the
-            // modified files came from the cluster.
-            self.save_owner_state(last.load(Ordering::Relaxed), false);
-            self.sync_state();
-            let is_first_run = self.previous_state.as_ref().is_none_or(|former| former.epoch == 0);
-            let placed = self.state_dir.install_copy(&copy, is_first_run);
-            placed.map_err(Error::file(&self.dir))?;
-        }
-        let owner = Owner::new(ClusterClient::new(self.access)?, self.app, self.epoch, copy);
-        let mut tracker = Tracker::new(&self.dir, owner).map_err(Error::file(&self.dir))?;
-        if self.is_import {
-            let count = tracker.import()?;
-            log_message(&format!("imported {count} local databases into the cluster"));
-        }
-        last.store(tracker.owner.copy.last_key, Ordering::Relaxed);
-        self.save_owner_state(last.load(Ordering::Relaxed), false);
-        self.sync_state();
+        let replicator = Arc::new(self.synchronize_data_dir(copy)?);
         let (started, listener) = Guard::start(&self.options.command, &self.state_dir.lock, self.file_limit)
             .map_err(|error| Error::Precondition(seccomp_error_message(&error)))?;
-        let tracker = Arc::new(Mutex::new(tracker));
         let handler = Arc::new(SyscallHandler {
             listener,
-            dir: self.dir.clone(),
-            tracker: Arc::clone(&tracker),
+            replicator: Arc::clone(&replicator),
             events: events.clone(),
             warned_paths: Mutex::default(),
         });
@@ -499,22 +392,15 @@ impl Supervisor<'_> {
             let handler = Arc::clone(&handler);
             std::thread::spawn(move || handler.serve());
         }
-        self.start_compaction_thread(&tracker, &last, events)?;
-        let file_watcher = FileWatcher::new(&self.dir, &tracker).map_err(Error::file(&self.dir))?;
-        let failed = events.clone();
-        std::thread::spawn(move || {
-            if let Err(failure) = file_watcher.run() {
-                let _ = failed.send(SupervisorEvent::Failed(failure));
-            }
-        });
+        self.start_background_threads(&replicator, events)?;
         let waiting = started.try_clone().map_err(Error::system("wait for the application"))?;
         let ended = events.clone();
         std::thread::spawn(move || ended.send(SupervisorEvent::Exited(waiting.wait())));
         self.is_running.store(true, Ordering::SeqCst);
         started.send(GuardCommand::Start);
-        log_message(&format!("{machine} is running {}", self.options.name));
+        log_message(&format!("{} is running {}", machine_name(), self.options.name));
         let guard = guard.get_or_init(|| started);
-        self.supervise_application(guard, &last, received)
+        self.supervise_application(guard, &replicator, received)
     }
 
     /// Applies the remaining log rows to the copy, up to and including the row that this machine's takeover inserted.
@@ -530,116 +416,110 @@ impl Supervisor<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        copy.truncate_files().map_err(Error::file(&self.dir))?;
+        copy.truncate_files().map_err(Error::file(&self.dir.root))?;
         Ok(copy)
     }
 
-    /// Starts the thread that compacts the commit log. The thread also keeps `last` set to the key of the last stored
-    /// log row.
-    fn start_compaction_thread(
+    /// Starts one thread each for small files, large files and log compaction, so that none of them delays the others.
+    fn start_background_threads(
         &self,
-        tracker: &Arc<Mutex<Tracker>>,
-        last: &Arc<AtomicI64>,
+        replicator: &Arc<Replicator>,
         events: &Sender<SupervisorEvent>,
     ) -> Result<(), Error> {
-        let cluster = ClusterClient::new(self.access)?;
-        let (tracker, last, events) = (Arc::clone(tracker), Arc::clone(last), events.clone());
-        std::thread::spawn(move || {
-            loop {
-                std::thread::sleep(COMPACTION_CHECK_INTERVAL);
-                if let Err(error) = compact_if_due(&cluster, &tracker, |tracker| &mut tracker.owner) {
-                    let _ = events.send(SupervisorEvent::Failed(error.into()));
-                    return;
+        type Task = Box<dyn FnMut(&Replicator) -> Result<(), TrackerError> + Send>;
+        let (cluster, mut scanned) = (ClusterClient::new(self.access)?, Instant::now());
+        let tasks: [Task; 3] = [
+            Box::new(|replicator| replicator.with_tracker(Tracker::sync_files)),
+            Box::new(move |replicator| replicator.compact(&cluster)),
+            Box::new(move |replicator| {
+                if scanned.elapsed() < SCAN_INTERVAL {
+                    return replicator.reconcile(ReconcileScope::IdleFiles);
                 }
-                if let Ok(tracker) = tracker.try_lock() {
-                    last.store(tracker.owner.copy.last_key, Ordering::Relaxed);
+                replicator
+                    .reconcile(ReconcileScope::Scan)
+                    .map(|()| scanned = Instant::now())
+            }),
+        ];
+        for mut task in tasks {
+            let (replicator, events) = (Arc::clone(replicator), events.clone());
+            std::thread::spawn(move || {
+                loop {
+                    std::thread::sleep(BACKGROUND_INTERVAL);
+                    if let Err(error) = task(&replicator) {
+                        return events.send(SupervisorEvent::Failed(error));
+                    }
                 }
-            }
-        });
+            });
+        }
         Ok(())
     }
 
     /// Forwards signals to the application until the application exits. Kills the application if ownership is lost or
     /// replication fails.
     fn supervise_application(
-        &self,
+        &mut self,
         guard: &Guard,
-        last: &AtomicI64,
+        replicator: &Replicator,
         events: &Receiver<SupervisorEvent>,
     ) -> Result<NextStep, Error> {
-        let mut next = None;
-        let mut terminate_requests = 0;
-        loop {
-            self.save_owner_state(last.load(Ordering::Relaxed), false);
+        let (mut failure, mut is_moving, mut terminate_requests) = (None, false, 0);
+        let status = loop {
+            if let Some(last_key) = replicator.try_last_key() {
+                self.save_state((last_key, self.epoch), self.epoch);
+            }
             match events.recv_timeout(HEARTBEAT_INTERVAL) {
-                Ok(SupervisorEvent::Exited(status)) => {
-                    self.is_running.store(false, Ordering::SeqCst);
-                    self.save_owner_state(last.load(Ordering::Relaxed), true);
-                    self.sync_state();
-                    match next {
-                        Some(Ok(NextStep::Standby)) if terminate_requests > 0 => return Ok(NextStep::Exit(0)),
-                        Some(next) => return next,
-                        None => {}
-                    }
-                    self.release_ownership();
-                    let status = status.map_err(Error::system(
-                        "read the application's exit status from the guard process",
-                    ))?;
-                    let code = match status.signal() {
-                        // The application was killed by a signal after the operator requested a shutdown, so this is
-                        // not a failure.
-                        Some(_) if terminate_requests > 0 => 0,
-                        Some(signal) => 128 + signal,
-                        None => status.code().unwrap_or_default(),
-                    };
-                    log_message(&format!("the application exited: {status}"));
-                    return Ok(NextStep::Exit(code));
-                }
-                Ok(SupervisorEvent::Signal(GuardCommand::Terminate)) => {
+                Ok(SupervisorEvent::Exited(status)) => break status,
+                Ok(SupervisorEvent::Signal(kind, GuardCommand::Terminate)) => {
                     terminate_requests += 1;
-                    // If standard input is a terminal, assume that the first termination request came from Ctrl-C. The
-                    // terminal has then already sent the signal to the application.
-                    let is_delivered = terminate_requests == 1 && std::io::stdin().is_terminal();
-                    if !is_delivered {
-                        guard.send(if terminate_requests > 2 {
-                            GuardCommand::Kill
-                        } else {
-                            GuardCommand::Terminate
-                        });
+                    match terminate_requests {
+                        // Ctrl-C has already sent the signal to the application.
+                        1 if kind == SignalKind::interrupt() && std::io::stdin().is_terminal() => {}
+                        1 | 2 => guard.send(GuardCommand::Terminate),
+                        _ => guard.send(GuardCommand::Kill),
                     }
                 }
-                Ok(SupervisorEvent::Signal(command)) => guard.send(command),
-                Ok(
-                    SupervisorEvent::OwnershipLost
-                    | SupervisorEvent::Failed(TrackerError::Owner(OwnerError::TakenOver)),
-                ) => {
-                    log_message("another machine has taken over; killing the local application");
-                    next = Some(Ok(NextStep::Standby));
+                Ok(SupervisorEvent::Signal(_, command)) => guard.send(command),
+                Ok(SupervisorEvent::MoveRequested) if !is_moving => {
+                    log_message("stopping the application to move it to another machine");
+                    is_moving = true;
+                    guard.send(GuardCommand::Terminate);
+                }
+                Ok(SupervisorEvent::Failed(error)) if failure.is_none() => {
+                    log_message(&format!("killing the application: {error}"));
+                    failure = Some(error);
                     guard.send(GuardCommand::Kill);
                 }
-                Ok(SupervisorEvent::Failed(failure)) => {
-                    log_message(&format!("killing the application: {failure}"));
-                    next = Some(Err(failure.into()));
-                    guard.send(GuardCommand::Kill);
-                }
-                Err(RecvTimeoutError::Timeout) => {}
+                Ok(_) | Err(RecvTimeoutError::Timeout) => {}
                 Err(error) => return Err(Error::Precondition(error.to_string())),
             }
-        }
-    }
-
-    /// Records in the state file that the application is running on this machine or, if `has_exited` is true, that the
-    /// application has exited. `last` is the key of the last log row that was stored in the cluster.
-    fn save_owner_state(&self, last: i64, has_exited: bool) {
-        let state = SavedState {
-            name: self.options.name.clone(),
-            app: self.app,
-            last_row: (last, self.epoch),
-            epoch: self.epoch,
-            last_alive: SystemTime::now(),
-            has_exited,
         };
-        self.save_state(&state);
+        let status = status.map_err(Error::system(
+            "read the application's exit status from the guard process",
+        ))?;
+        let result = failure.map_or_else(
+            || {
+                log_message(&format!("the application exited: {status}"));
+                self.hand_over(replicator)
+            },
+            |failure| Err(failure.into()),
+        );
+        let is_stopping = terminate_requests > 0
+            || events
+                .try_iter()
+                .any(|event| matches!(event, SupervisorEvent::Signal(_, GuardCommand::Terminate)));
+        match result {
+            Err(Error::Tracker(TrackerError::Owner(OwnerError::TakenOver))) if is_stopping => Ok(NextStep::Exit(0)),
+            Err(Error::Tracker(TrackerError::Owner(OwnerError::TakenOver))) => Ok(NextStep::Standby),
+            Err(error) => Err(error),
+            Ok(()) if is_moving && !is_stopping => Ok(NextStep::Standby),
+            Ok(()) => Ok(NextStep::Exit(match status.signal() {
+                // The application was killed by a signal after the operator requested a shutdown, so this is not a
+                // failure.
+                Some(_) if is_stopping => 0,
+                Some(signal) => 128 + signal,
+                None => status.code().unwrap_or_default(),
+            })),
+        }
     }
 
     /// Gives up the lease so that a standby can take over immediately.
@@ -670,15 +550,20 @@ impl Supervisor<'_> {
     }
 }
 
-/// What the supervisor found in the data directory at startup.
-#[derive(Default)]
-struct DataDirState {
-    /// Databases that the cluster does not have, or that are newer than the cluster's version.
-    unknown: Vec<LocalDatabase>,
-    /// Whether the cluster is missing commits that this machine has seen, and this machine has no databases to import.
-    /// The machine then does not start the application from the cluster's older state, unless it first sees another
-    /// machine run the application. An operator must start the application with `--import` or `--discard`.
-    needs_operator: bool,
+/// Fails if the application is being removed, or if `--import` would replace the files of a running application.
+fn check_takeover_allowed(seen: &Application, is_import_conflict: bool) -> Result<(), Error> {
+    let problem = if seen.epoch < 0 {
+        "the application is being removed; if `quorlite run remove` was interrupted, run it again".to_owned()
+    } else if is_import_conflict && !seen.owner.is_empty() {
+        format!(
+            "--import replaces the files in the cluster, but {} is running the application; stop `quorlite run` on all \
+             other machines first",
+            seen.owner_field("machine")
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Error::Precondition(problem))
 }
 
 /// Detects the expiry of the owner's lease, using only the local clock.
@@ -696,10 +581,11 @@ struct LeaseMonitor {
 
 impl LeaseMonitor {
     /// Records the latest poll result, `seen`. Returns whether the application has no owner, or its owner has sent no
-    /// heartbeat for the whole lease duration.
-    fn observe_and_check_expiry(&mut self, seen: &Application) -> bool {
+    /// heartbeat for the whole lease duration. After `quorlite run move`, every `epoch` except the selected successor
+    /// waits for one lease duration too.
+    fn observe_and_check_expiry(&mut self, seen: &Application, epoch: i64) -> bool {
         self.has_seen_live_owner |= *self.first_epoch.get_or_insert(seen.epoch) != seen.epoch;
-        if seen.owner.is_empty() {
+        if seen.owner.is_empty() && seen.successor.is_none_or(|successor| successor == epoch) {
             return true;
         }
         match &self.last {
@@ -718,12 +604,13 @@ impl LeaseMonitor {
         self.last = None;
     }
 
-    fn log_manual_start_required(&mut self) {
-        let text = "no machine is running the application; restart `quorlite run` with --import on the machine with the \
-             newest databases, or with --discard on any machine to continue from the databases in the cluster";
-        if self.last_message != text {
-            log_message(text);
-            text.clone_into(&mut self.last_message);
+    fn log_manual_start_required(&mut self, reason: &str) {
+        if self.last_message != reason {
+            log_message(&format!(
+                "no machine is running the application because {reason}; restart `quorlite run` with --import on the \
+                 machine with the newest files, or with --discard on any machine to continue from the cluster's files"
+            ));
+            reason.clone_into(&mut self.last_message);
         }
     }
 
@@ -731,7 +618,7 @@ impl LeaseMonitor {
         if !seen.owner.is_empty() && self.last_message != seen.owner {
             log_message(&format!(
                 "{} is running the application; this machine is on standby",
-                parse_owner_machine(&seen.owner)
+                seen.owner_field("machine")
             ));
             self.last_message.clone_from(&seen.owner);
         }
@@ -751,11 +638,12 @@ impl Heartbeat {
     /// Increments the heartbeat counter until ownership is lost. Suspends the application while the cluster is
     /// unreachable.
     fn run(&self) {
-        let statement = [json!([
+        let statement = [
             "UPDATE quorlite_run_app SET beat=beat+1 WHERE id=? AND epoch=?",
-            self.app,
-            self.epoch
-        ])];
+            // This statement changes nothing. Its row count reports a pending move without a second request.
+            "UPDATE quorlite_run_app SET beat=beat WHERE id=? AND epoch=? AND successor IS NOT NULL",
+        ]
+        .map(|sql| json!([sql, self.app, self.epoch]));
         let command = |command| {
             if let Some(guard) = self.guard.get() {
                 guard.send(command);
@@ -770,6 +658,9 @@ impl Heartbeat {
                     // Measure the lease from when the request was sent, which is the earliest time at which a standby
                     // could have seen the new counter value.
                     last_success = started;
+                    if results[1]["rows_affected"] == 1 {
+                        let _ = self.events.send(SupervisorEvent::MoveRequested);
+                    }
                     if is_suspended {
                         log_message("the cluster is reachable again; resuming the application");
                         command(GuardCommand::Resume);
@@ -779,7 +670,7 @@ impl Heartbeat {
                     continue;
                 }
                 Ok(_) => {
-                    let _ = self.events.send(SupervisorEvent::OwnershipLost);
+                    let _ = self.events.send(SupervisorEvent::Failed(OwnerError::TakenOver.into()));
                     return;
                 }
                 Err(_) => {}
@@ -808,14 +699,14 @@ fn check_kernel_version() -> Result<(), Error> {
     Ok(())
 }
 
-fn create_data_dir(dir: &std::path::Path) -> Result<PathBuf, Error> {
+fn create_data_dir(dir: &Path) -> Result<PathBuf, Error> {
     std::fs::create_dir_all(dir).map_err(Error::file(dir))?;
     dir.canonicalize().map_err(Error::file(dir))
 }
 
 /// Opens and locks the state directory. Waits up to [`LOCK_TIMEOUT`], because after a previous supervisor exits, its
 /// guard process holds the lock until it has killed the application.
-fn lock_state_dir(dir: &std::path::Path) -> Result<StateDir, Error> {
+fn lock_state_dir(dir: &Path) -> Result<StateDir, Error> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match StateDir::open(dir).map_err(Error::file(dir))? {
@@ -850,28 +741,6 @@ fn seccomp_error_message(error: &std::io::Error) -> String {
     }
 }
 
-fn unknown_databases_message(dir: &std::path::Path, unknown: &[LocalDatabase]) -> String {
-    use std::fmt::Write as _;
-    let mut text = format!(
-        "{} contains databases that the cluster does not recognize:\n",
-        dir.display()
-    );
-    for database in unknown {
-        let age = database.modified.elapsed().unwrap_or_default().as_secs();
-        let _ = writeln!(
-            text,
-            "  {} ({} KB, modified {age} s ago)",
-            database.path,
-            database.bytes / 1024
-        );
-    }
-    text.push_str(
-        "use --import to replace the cluster's databases with these local databases, or --discard to move the local \
-         databases into .quorlite and use the cluster's databases",
-    );
-    text
-}
-
 /// Passes signals to the supervisor's event loop, which forwards them to the application. While the application is not
 /// running, SIGINT and SIGTERM make this process exit immediately, and other signals are ignored.
 fn forward_signals(runtime: &Runtime, events: &Sender<SupervisorEvent>, is_running: &Arc<AtomicBool>) {
@@ -888,7 +757,7 @@ fn forward_signals(runtime: &Runtime, events: &Sender<SupervisorEvent>, is_runni
             if let Ok(mut signals) = signal(kind) {
                 while signals.recv().await.is_some() {
                     match is_running.load(Ordering::SeqCst) {
-                        true => drop(events.send(SupervisorEvent::Signal(command))),
+                        true => drop(events.send(SupervisorEvent::Signal(kind, command))),
                         false if command == GuardCommand::Terminate => std::process::exit(0),
                         false => {}
                     }
@@ -925,7 +794,7 @@ fn detect_local_host(nodes: &[String]) -> String {
     found.unwrap_or_else(|| "127.0.0.1".to_owned())
 }
 
-/// Raises the soft limit on open files to the hard limit, because every replicated file needs a descriptor. Returns the
+/// Raises the soft limit on open files to the hard limit, because every database needs a descriptor. Returns the
 /// previous limit.
 fn raise_file_limit() -> Rlimit {
     let limit = getrlimit(Resource::Nofile);
@@ -940,16 +809,6 @@ fn raise_file_limit() -> Rlimit {
 
 fn machine_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
-}
-
-fn parse_owner_machine(owner: &str) -> String {
-    let owner: Value = serde_json::from_str(owner).unwrap_or_default();
-    owner["machine"].as_str().unwrap_or("another machine").to_owned()
-}
-
-fn parse_owner_address(owner: &str) -> String {
-    let owner: Value = serde_json::from_str(owner).unwrap_or_default();
-    owner["address"].as_str().unwrap_or_default().to_owned()
 }
 
 fn unix_seconds_now() -> u64 {

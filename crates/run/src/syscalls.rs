@@ -3,21 +3,29 @@
 //!
 //! Calls on files outside the data directory continue immediately. Calls that are passed to the tracker are serialized,
 //! so that no process writes to a database while a commit is being stored.
+//!
+//! A call that cannot be inspected might be a commit, so it never continues. The application is killed instead.
 
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use libc::{EACCES, ELOOP, ENAMETOOLONG, ENOENT, ENOTDIR};
+use rustix::fs::{AtFlags, Gid, Mode, OFlags, RenameFlags, ResolveFlags, Uid, openat2, renameat_with, unlinkat};
+use rustix::io::Errno;
+use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use crate::cluster::log_message;
 use crate::kernel::{SeccompListener, Syscall, SyscallReply, read_memory};
-use crate::local::{STATE_DIR, is_database};
+use crate::manifest::STATE_DIR;
+use crate::replicator::Replicator;
 use crate::supervisor::SupervisorEvent;
-use crate::tracker::{CallDecision, Tracker, TrackerError, is_relevant_rename};
+use crate::tracker::{CallDecision, Tracker, TrackerError};
 
 /// Longest path that the kernel accepts.
 const PATH_BYTES_MAX: usize = 4096;
@@ -29,201 +37,280 @@ const MEMORY_PAGE_BYTES: u64 = 4096;
 pub struct SyscallHandler {
     /// Receives the calls from the kernel.
     pub listener: SeccompListener,
-    /// The canonical path of the data directory.
-    pub dir: PathBuf,
     /// Detects and stores commits.
-    pub tracker: Arc<Mutex<Tracker>>,
+    pub replicator: Arc<Replicator>,
     /// Reports replication failures to the supervisor.
     pub events: Sender<SupervisorEvent>,
     /// Paths of databases outside the data directory for which the "not replicated" warning has already been logged.
     pub warned_paths: Mutex<Vec<PathBuf>>,
 }
 
+/// The reply to a call, or the reason why the application must be killed.
+type CallResult = Result<SyscallReply, TrackerError>;
+
+/// A path argument: the directory descriptor of an `*at` system call, and the address of the path.
+type PathArgument = (Option<u64>, u64);
+
 impl SyscallHandler {
     /// Handles calls until this process exits. Runs on several threads.
     pub fn serve(&self) {
-        while let Ok(call) = self.listener.receive() {
-            self.listener.reply(&call, self.handle_syscall(&call));
-        }
+        let error = loop {
+            let call = match self.listener.receive() {
+                Ok(call) => call,
+                Err(error) => break TrackerError::Unsupported(format!("could not intercept a system call: {error}")),
+            };
+            match self.handle_syscall(&call) {
+                Ok(reply) => self.listener.reply(&call, reply),
+                // The process was killed while its call was being inspected.
+                Err(TrackerError::Inspection { .. }) if !self.listener.is_caller_waiting(&call) => {}
+                // Leave the call blocked until the supervisor has killed the application. The application must not
+                // receive an error, because the cluster may have stored the commit.
+                Err(error) => break error,
+            }
+        };
+        let _ = self.events.send(SupervisorEvent::Failed(error));
     }
 
-    fn handle_syscall(&self, call: &Syscall) -> SyscallReply {
-        let arguments = &call.arguments;
+    fn handle_syscall(&self, call: &Syscall) -> CallResult {
+        let [first, second, third, fourth, fifth, _] = call.arguments;
         match call.number {
-            libc::SYS_pwrite64 => self.handle_write(call, Some(arguments[3])),
+            libc::SYS_pwrite64 => self.handle_write(call, Some(fourth)),
             libc::SYS_write => self.handle_write(call, None),
-            libc::SYS_ftruncate => {
-                let Some(path) = self.resolve_descriptor_path(call) else {
-                    return SyscallReply::Continue;
-                };
-                self.with_tracker(call, |tracker| {
-                    tracker.handle_truncate(&path, arguments[1])?;
-                    Ok(SyscallReply::Continue)
-                })
-            }
+            libc::SYS_ftruncate => self.with_tracker(call, self.resolve_descriptor_path(call)?, |tracker, path| {
+                tracker.handle_truncate(&path, second)?;
+                Ok(SyscallReply::Continue)
+            }),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_unlink => self.handle_unlink(call, None, arguments[0]),
-            libc::SYS_unlinkat if arguments[2] == 0 => self.handle_unlink(call, Some(arguments[0]), arguments[1]),
+            libc::SYS_unlink => self.handle_unlink(call, (None, first)),
+            libc::SYS_unlinkat if third == 0 => self.handle_unlink(call, (Some(first), second)),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_rename => self.handle_rename(call, (None, arguments[0]), (None, arguments[1]), 0),
-            libc::SYS_renameat => {
-                let [from, from_path, to, to_path, ..] = *arguments;
-                self.handle_rename(call, (Some(from), from_path), (Some(to), to_path), 0)
-            }
-            libc::SYS_renameat2 => {
-                let [from, from_path, to, to_path, flags, _] = *arguments;
-                self.handle_rename(call, (Some(from), from_path), (Some(to), to_path), flags as u32)
-            }
+            libc::SYS_rename => self.handle_rename(call, (None, first), (None, second), 0),
+            libc::SYS_renameat => self.handle_rename(call, (Some(first), second), (Some(third), fourth), 0),
+            libc::SYS_renameat2 => self.handle_rename(call, (Some(first), second), (Some(third), fourth), fifth as u32),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_open => self.handle_truncating_open(call, None, arguments[0]),
-            libc::SYS_openat => self.handle_truncating_open(call, Some(arguments[0]), arguments[1]),
-            _ => SyscallReply::Continue,
+            libc::SYS_open => self.handle_truncating_open(call, (None, first)),
+            libc::SYS_openat => self.handle_truncating_open(call, (Some(first), second)),
+            _ => Ok(SyscallReply::Continue),
         }
     }
 
-    /// Runs `work` while holding the tracker's lock.
-    ///
-    /// If `work` fails, this thread reports the error to the supervisor, keeps the lock and never returns, so no
-    /// further call that needs the tracker completes. The supervisor then kills the application. The application must
-    /// not receive an error instead, because the cluster may have stored the commit.
-    fn with_tracker(
+    /// Runs `work` while holding the tracker's lock. If `subject` is `None`, the call does not affect a replicated file
+    /// and continues immediately.
+    fn with_tracker<T>(
         &self,
         call: &Syscall,
-        work: impl FnOnce(&mut Tracker) -> Result<SyscallReply, TrackerError>,
-    ) -> SyscallReply {
-        let mut tracker = self.tracker.lock().unwrap_or_else(PoisonError::into_inner);
-        if !self.listener.is_caller_waiting(call) {
-            return SyscallReply::Continue;
-        }
-        match work(&mut tracker) {
-            Ok(reply) => reply,
-            Err(error) => {
-                let _ = self.events.send(SupervisorEvent::Failed(error));
-                loop {
-                    std::thread::park();
-                }
-            }
-        }
+        subject: Option<T>,
+        work: impl FnOnce(&mut Tracker, T) -> CallResult,
+    ) -> CallResult {
+        let Some(subject) = subject else {
+            return Ok(SyscallReply::Continue);
+        };
+        self.replicator
+            .with_tracker(|tracker| match self.listener.is_caller_waiting(call) {
+                true => work(tracker, subject),
+                false => Ok(SyscallReply::Continue),
+            })
     }
 
-    fn handle_write(&self, call: &Syscall, offset: Option<u64>) -> SyscallReply {
-        let Some(path) = self.resolve_descriptor_path(call) else {
-            return SyscallReply::Continue;
-        };
-        let Some(at) = offset.or_else(|| read_file_position(call)) else {
-            return SyscallReply::Continue;
+    fn handle_write(&self, call: &Syscall, offset: Option<u64>) -> CallResult {
+        let Some(path) = self.resolve_descriptor_path(call)? else {
+            return Ok(SyscallReply::Continue);
         };
         let mut bytes = vec![0; call.arguments[2] as usize];
-        if read_memory(call.thread, call.arguments[1], &mut bytes).is_err() {
-            // The caller has exited, or passed an address that the kernel will reject.
-            return SyscallReply::Continue;
-        }
-        self.with_tracker(call, |tracker| {
+        let read = read_memory(call.thread, call.arguments[1], &mut bytes);
+        let at = inspect(
+            call,
+            read.and_then(|()| offset.map_or_else(|| read_file_position(call), Ok)),
+        )?;
+        self.with_tracker(call, at, |tracker, at| {
             let decision = tracker.handle_write(&path, (&bytes, at), || reopen_descriptor(call))?;
-            Ok(match offset {
-                // `write(2)` must advance the file position, so the kernel executes the call even if the tracker has
-                // already written the same bytes.
-                None => SyscallReply::Continue,
-                Some(_) => decision_to_reply(decision, bytes.len() as i64),
+            // `write(2)` must advance the file position, so the kernel executes the call even if the tracker has
+            // already written the same bytes.
+            Ok(match (decision, offset) {
+                (CallDecision::Emulated, Some(_)) => SyscallReply::Return(bytes.len() as i64),
+                _ => SyscallReply::Continue,
             })
         })
     }
 
     /// Handles an `open` or `openat` call that has the `O_TRUNC` flag.
-    fn handle_truncating_open(&self, call: &Syscall, dir: Option<u64>, address: u64) -> SyscallReply {
-        let location = resolve_path(call, dir, address);
-        let Some(path) = location.and_then(|location| self.relative_path(&location)) else {
-            return SyscallReply::Continue;
-        };
-        self.with_tracker(call, |tracker| {
-            tracker.record_truncating_open(&path);
+    fn handle_truncating_open(&self, call: &Syscall, path: PathArgument) -> CallResult {
+        let path = resolve_path(call, path)?.and_then(|location| self.relative_path(&location));
+        self.with_tracker(call, path, |tracker, path| {
+            tracker.forget_database(&path);
             Ok(SyscallReply::Continue)
         })
     }
 
-    fn handle_unlink(&self, call: &Syscall, dir: Option<u64>, address: u64) -> SyscallReply {
-        let Some(location) = resolve_path(call, dir, address) else {
-            return SyscallReply::Continue;
+    fn handle_unlink(&self, call: &Syscall, path: PathArgument) -> CallResult {
+        let (Some(location), Some(root)) = (resolve_path(call, path)?, inspect(call, read_root(call))?) else {
+            return Ok(SyscallReply::Continue);
         };
-        let Some(path) = self.relative_path(&location) else {
-            if let Some(database) = location.to_str().and_then(|path| path.strip_suffix("-journal"))
-                && !location.starts_with(&self.dir)
-                && is_database(Path::new(database))
-            {
-                self.warn_not_replicated(database.into());
-            }
-            return SyscallReply::Continue;
-        };
-        self.with_tracker(call, |tracker| Ok(decision_to_reply(tracker.handle_unlink(&path)?, 0)))
-    }
-
-    fn handle_rename(
-        &self,
-        call: &Syscall,
-        (from_dir, from): (Option<u64>, u64),
-        (to_dir, to): (Option<u64>, u64),
-        flags: u32,
-    ) -> SyscallReply {
-        let (Some(from), Some(to)) = (resolve_path(call, from_dir, from), resolve_path(call, to_dir, to)) else {
-            return SyscallReply::Continue;
-        };
-        let state_dir = self.dir.join(STATE_DIR);
-        if from == state_dir || to == state_dir {
-            // Reject a rename of `.quorlite`. This happens if an application tries to replace the entire contents of
-            // the data directory. Such an application must keep its files in a subdirectory of the data directory
-            // instead. Failing now stops the application before it has moved its other files.
-            return SyscallReply::Fail(libc::EBUSY);
-        }
-        let (from_relative, to_relative) = (self.relative_path(&from), self.relative_path(&to));
-        if from_relative.is_none() && to_relative.is_none() || !is_relevant_rename(&from) {
-            return SyscallReply::Continue;
-        }
-        self.with_tracker(call, |tracker| {
-            if let Err(error) = renameat_with(CWD, &from, CWD, &to, RenameFlags::from_bits_retain(flags)) {
-                return Ok(SyscallReply::Fail(error.raw_os_error()));
-            }
-            tracker.record_rename(from_relative.as_deref(), to_relative.as_deref())?;
-            Ok(SyscallReply::Return(0))
+        self.with_tracker(call, self.relative_path(&location), |tracker, path| {
+            let databases = tracker.handle_unlink(&path, &root)?;
+            self.emulate(tracker, databases, || {
+                let (dir, name) = open_parent(&location)?;
+                run_as_caller(call, || unlinkat(dir, name, AtFlags::empty()))
+            })
         })
     }
 
-    /// Resolves the call's file descriptor to a path relative to the data directory. Returns `None` if the file is
-    /// outside the data directory, is inside `.quorlite`, or has been deleted.
-    fn resolve_descriptor_path(&self, call: &Syscall) -> Option<String> {
-        let location = std::fs::read_link(proc_path(call, "fd")).ok()?;
-        let inside = self.relative_path(&location);
-        if inside.is_none()
-            && let Some(database) = location.to_str().and_then(|path| path.strip_suffix("-wal"))
-        {
-            self.warn_not_replicated(database.into());
+    /// Performs a call that moves or deletes `databases`, and stores its result before the application continues. If
+    /// there are no databases, leaves the call to the kernel.
+    fn emulate(
+        &self,
+        tracker: &mut Tracker,
+        mut databases: Vec<String>,
+        perform: impl FnOnce() -> io::Result<()>,
+    ) -> CallResult {
+        if databases.is_empty() {
+            return Ok(SyscallReply::Continue);
         }
-        inside.filter(|path| !path.ends_with(" (deleted)"))
+        if let Err(error) = perform() {
+            return Ok(SyscallReply::Fail(error.raw_os_error().unwrap_or(libc::EIO)));
+        }
+        databases.retain(|path| !self.replicator.dir.is_excluded(Path::new(path)));
+        tracker.reconcile_databases(databases)?;
+        Ok(SyscallReply::Return(0))
     }
 
+    fn handle_rename(&self, call: &Syscall, from: PathArgument, to: PathArgument, flags: u32) -> CallResult {
+        let (Some(from), Some(to)) = (resolve_path(call, from)?, resolve_path(call, to)?) else {
+            return Ok(SyscallReply::Continue);
+        };
+        let state_dir = self.replicator.dir.root.join(STATE_DIR);
+        if state_dir.starts_with(&from) || to == state_dir {
+            // Reject a rename of `.quorlite`. This happens if an application tries to replace the entire contents of
+            // the data directory. Such an application must keep its files in a subdirectory of the data directory
+            // instead. Failing now stops the application before it has moved its other files.
+            return Ok(SyscallReply::Fail(libc::EBUSY));
+        }
+        let paths = Some((self.relative_path(&from), self.relative_path(&to))).filter(|paths| *paths != (None, None));
+        self.with_tracker(call, paths, |tracker, (source, target)| {
+            let databases = tracker.databases_affected_by_rename(source.as_deref(), target.as_deref());
+            self.emulate(tracker, databases, || {
+                let ((from_dir, from), (to_dir, to)) = (open_parent(&from)?, open_parent(&to)?);
+                let flags = RenameFlags::from_bits_retain(flags);
+                run_as_caller(call, || renameat_with(from_dir, from, to_dir, to, flags))
+            })
+        })
+    }
+
+    /// Resolves the call's file descriptor to a path relative to the data directory. Returns `None` if the file is not
+    /// replicated or has been deleted.
+    fn resolve_descriptor_path(&self, call: &Syscall) -> Result<Option<String>, TrackerError> {
+        let Some(location) = inspect(call, std::fs::read_link(proc_path(call, "fd")))? else {
+            return Ok(None);
+        };
+        if let Some(path) = self.relative_path(&location) {
+            return Ok(Some(path).filter(|path| !path.ends_with(" (deleted)")));
+        }
+        let name = location.as_os_str().as_encoded_bytes();
+        if let Some(database) = name.strip_suffix(b"-wal").or(name.strip_suffix(b"-journal")) {
+            self.check_unreplicated_database(call, OsString::from_vec(database.to_vec()).into())?;
+        }
+        Ok(None)
+    }
+
+    /// Returns `None` if `location` is outside the data directory, is excluded, or is not valid UTF-8.
     fn relative_path(&self, location: &Path) -> Option<String> {
-        let path = location.strip_prefix(&self.dir).ok()?;
-        let is_state_file = path.starts_with(STATE_DIR);
-        path.to_str().filter(|_| !is_state_file).map(str::to_owned)
+        let path = location.strip_prefix(&self.replicator.dir.root).ok()?;
+        path.to_str()
+            .filter(|_| !self.replicator.dir.is_excluded(path))
+            .map(str::to_owned)
     }
 
-    fn warn_not_replicated(&self, location: PathBuf) {
+    /// Handles a write to a database that the tracker does not see. Fails unless it is certain that the database is
+    /// excluded or outside the data directory.
+    fn check_unreplicated_database(&self, call: &Syscall, location: PathBuf) -> Result<(), TrackerError> {
+        let (dir, name) = (&self.replicator.dir, location.display());
+        let unsupported = |reason| {
+            Err(TrackerError::Unsupported(format!(
+                "could not replicate {name}: {reason}"
+            )))
+        };
+        if let Ok(path) = location.strip_prefix(&dir.root) {
+            return match path.to_str() {
+                _ if dir.is_excluded(path) || !location.is_file() => Ok(()),
+                Some(_) => unsupported("its journal or WAL is excluded; change --exclude to match the whole database"),
+                None => unsupported("the path of a database must be valid UTF-8; rename the database"),
+            };
+        }
+        let namespace = inspect(call, std::fs::read_link(format!("/proc/{}/ns/mnt", call.thread)))?;
+        if namespace.is_some() && namespace != std::fs::read_link("/proc/self/ns/mnt").ok() {
+            return unsupported(
+                "the application has its own mount namespace, in which this path may refer to the data directory; \
+                 start `quorlite run` inside the sandbox or container",
+            );
+        }
         let mut warned_paths = self.warned_paths.lock().unwrap_or_else(PoisonError::into_inner);
         if !warned_paths.contains(&location) {
-            let dir = self.dir.display();
+            let dir = dir.root.display();
             log_message(&format!(
-                "database {} is not replicated because it is outside the data directory {dir}",
-                location.display()
+                "database {name} is not replicated because it is outside the data directory {dir}"
             ));
             warned_paths.push(location);
         }
+        Ok(())
     }
 }
 
-fn decision_to_reply(decision: CallDecision, value: i64) -> SyscallReply {
-    match decision {
-        CallDecision::Proceed => SyscallReply::Continue,
-        CallDecision::Emulated => SyscallReply::Return(value),
+/// Checks the result of reading an argument of `call`. Returns `None` if the argument is invalid, e.g. a closed file
+/// descriptor or an unmapped address, in which case the kernel rejects the call.
+fn inspect<T>(call: &Syscall, result: io::Result<T>) -> Result<Option<T>, TrackerError> {
+    let source = match result {
+        Ok(value) => return Ok(Some(value)),
+        Err(error) if error.raw_os_error() == Some(libc::EFAULT) => return Ok(None),
+        // Every path is missing if `/proc` hides the process.
+        Err(error) if error.kind() == io::ErrorKind::NotFound && read_root(call).is_ok() => return Ok(None),
+        Err(error) => error,
+    };
+    let name = std::fs::read_to_string(format!("/proc/{}/comm", call.thread)).unwrap_or_default();
+    let process = format!("{} (process {})", name.trim(), call.thread);
+    Err(TrackerError::Inspection { process, source })
+}
+
+/// Opens the parent directory of `location`, and returns it with the file name. After `chroot`, the caller of a system
+/// call may have no access to the directories above it.
+fn open_parent(location: &Path) -> io::Result<(OwnedFd, &OsStr)> {
+    let (parent, name) = location
+        .parent()
+        .zip(location.file_name())
+        .ok_or(io::ErrorKind::InvalidInput)?;
+    Ok((
+        rustix::fs::open(parent, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?,
+        name,
+    ))
+}
+
+/// Runs `operation` with the user and groups of the calling thread. Otherwise an application that has dropped root
+/// privileges could make this process replace any file.
+fn run_as_caller(call: &Syscall, operation: impl FnOnce() -> rustix::io::Result<()> + Send) -> io::Result<()> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", call.thread))?;
+    let ids = |field: &str| -> Vec<u32> {
+        let line = status.lines().find_map(|line| line.strip_prefix(field));
+        line.into_iter()
+            .flat_map(str::split_whitespace)
+            .flat_map(str::parse)
+            .collect()
+    };
+    // The fourth ID is the one that the kernel uses for file access.
+    let (&[_, _, _, user], &[_, _, _, group]) = (&ids("Uid:")[..], &ids("Gid:")[..]) else {
+        return Err(io::ErrorKind::InvalidData.into());
+    };
+    let (user, group) = (Uid::from_raw(user), Gid::from_raw(group));
+    if user == rustix::process::geteuid() {
+        return Ok(operation()?);
     }
+    let groups: Vec<Gid> = ids("Groups:").into_iter().map(Gid::from_raw).collect();
+    // These calls change only the new thread.
+    let run = || {
+        set_thread_groups(&groups)?;
+        set_thread_res_gid(group, group, group)?;
+        set_thread_res_uid(user, user, user)?;
+        operation()
+    };
+    Ok(std::thread::scope(|scope| scope.spawn(run).join()).unwrap_or(Err(Errno::IO))?)
 }
 
 /// Returns the `/proc` path of the file descriptor in the call's first argument. `kind` is the subdirectory: `fd` or
@@ -238,43 +325,67 @@ fn reopen_descriptor(call: &Syscall) -> io::Result<File> {
 }
 
 /// Returns the current file position of the call's file descriptor.
-fn read_file_position(call: &Syscall) -> Option<u64> {
-    let text = std::fs::read_to_string(proc_path(call, "fdinfo")).ok()?;
-    text.lines()
-        .find_map(|line| line.strip_prefix("pos:"))?
-        .trim()
-        .parse()
-        .ok()
+fn read_file_position(call: &Syscall) -> io::Result<u64> {
+    let text = std::fs::read_to_string(proc_path(call, "fdinfo"))?;
+    let position = text.lines().find_map(|line| line.strip_prefix("pos:"));
+    position.unwrap_or_default().trim().parse().map_err(io::Error::other)
 }
 
-/// Reads the path at `address` in the caller's memory and makes it absolute, resolving symbolic links in its parent
-/// directory. `dir` is the directory descriptor of an `*at` system call.
-fn resolve_path(call: &Syscall, dir: Option<u64>, address: u64) -> Option<PathBuf> {
-    let path = read_path(call.thread, address)?;
+/// Returns the caller's root directory, which differs from `/` after `chroot`.
+fn read_root(call: &Syscall) -> io::Result<PathBuf> {
+    std::fs::read_link(format!("/proc/{}/root", call.thread))
+}
+
+/// Reads a path from the caller's memory and makes it absolute, resolving symbolic links in its parent directory.
+/// Returns `None` if that directory cannot be reached, in which case it is not in the data directory.
+fn resolve_path(call: &Syscall, (dir, address): PathArgument) -> Result<Option<PathBuf>, TrackerError> {
+    let Some(path) = inspect(call, read_path(call.thread, address))? else {
+        return Ok(None);
+    };
     let base = match dir.map(|dir| dir as i32) {
-        Some(dir) if dir != libc::AT_FDCWD => format!("/proc/{}/fd/{dir}", call.thread),
-        _ => format!("/proc/{}/cwd", call.thread),
+        _ if path.is_absolute() => read_root(call),
+        Some(dir) if dir != libc::AT_FDCWD => std::fs::read_link(format!("/proc/{}/fd/{dir}", call.thread)),
+        _ => std::fs::read_link(format!("/proc/{}/cwd", call.thread)),
     };
-    let location = if path.is_absolute() {
-        path
-    } else {
-        std::fs::read_link(base).ok()?.join(path)
+    let (Some(base), Some(parent), Some(name)) = (inspect(call, base)?, path.parent(), path.file_name()) else {
+        return Ok(None);
     };
-    let parent = location.parent()?.canonicalize().ok()?;
-    Some(parent.join(location.file_name()?))
+    let parent = match path.is_absolute() && base != Path::new("/") {
+        true => resolve_in_root(&base, parent),
+        false => base.join(parent).canonicalize(),
+    };
+    match parent {
+        Err(error)
+            if matches!(
+                error.raw_os_error(),
+                Some(ENOENT | ENOTDIR | EACCES | ELOOP | ENAMETOOLONG)
+            ) =>
+        {
+            Ok(None)
+        }
+        parent => Ok(inspect(call, parent)?.map(|parent| parent.join(name))),
+    }
 }
 
-fn read_path(thread: u32, address: u64) -> Option<PathBuf> {
+/// Resolves `path` as a process would that has called `chroot(root)`.
+fn resolve_in_root(root: &Path, path: &Path) -> io::Result<PathBuf> {
+    let flags = OFlags::PATH | OFlags::CLOEXEC;
+    let dir = openat2(File::open(root)?, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
+    std::fs::read_link(format!("/proc/self/fd/{}", dir.as_raw_fd()))
+}
+
+fn read_path(thread: u32, address: u64) -> io::Result<PathBuf> {
     let mut path = Vec::new();
     while path.len() < PATH_BYTES_MAX {
         let at = address + path.len() as u64;
         let mut chunk = vec![0; (MEMORY_PAGE_BYTES - at % MEMORY_PAGE_BYTES) as usize];
-        read_memory(thread, at, &mut chunk).ok()?;
+        read_memory(thread, at, &mut chunk)?;
         if let Some(end) = chunk.iter().position(|byte| *byte == 0) {
             path.extend(&chunk[..end]);
-            return Some(std::ffi::OsString::from_vec(path).into());
+            return Ok(OsString::from_vec(path).into());
         }
         path.extend(chunk);
     }
-    None
+    // The kernel rejects a path of this length.
+    Err(io::Error::from_raw_os_error(libc::EFAULT))
 }

@@ -15,6 +15,9 @@
 //! Invariant: the cluster has a commit before any local process can see it. If the committing process crashes in the
 //! meantime, its system call is not executed. The next process that opens the database rolls the transaction back, and
 //! that rollback is replicated like a commit.
+//!
+//! A file counts as a database from its first intercepted commit. Until then it is replicated as an ordinary file
+//! ([`crate::files`]), which is all that a copy made with `cp` or `VACUUM INTO` needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, Metadata};
@@ -24,26 +27,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use crate::cluster::log_message;
-use crate::copy::LocalCopy;
-use crate::local::{DATABASE_MAGIC, find_databases, is_database};
+use crate::database::{DATABASE_MAGIC, DatabaseView, FileRole, has_database_header, has_hot_journal, has_wal};
+use crate::files::FileReconciler;
+use crate::manifest::EntryKind;
 use crate::owner::{Owner, OwnerError};
-use crate::wal::{OverwriteKind, PendingWrite, WalTracker, read_at};
-
-/// First bytes of a rollback journal.
-const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
+use crate::wal::{OverwriteKind, PendingWrite, WalTracker};
 
 /// Tolerance for a file's modification time. If a file was modified more than this long after the last intercepted
 /// write, another program is assumed to have modified it.
 const MTIME_MARGIN: Duration = Duration::from_secs(1);
-
-/// Maximum number of times that a new database's first page may be written without a journal. A few such writes are
-/// legitimate, e.g. from `VACUUM INTO`. More indicate that journaling is disabled.
-const UNJOURNALED_HEADER_WRITES_MAX: usize = 4;
-
-/// Page size used to store files that are not databases.
-const FILE_PAGE_BYTES: u32 = 4096;
-/// Chunk size for comparing two files.
-const COMPARE_CHUNK_BYTES: usize = 64 * 1024;
 
 /// How to complete an intercepted system call that modifies a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,51 +55,21 @@ pub enum TrackerError {
     /// An application file could not be read or written.
     #[error("could not access the application's files: {0}")]
     Disk(#[from] io::Error),
+    /// The arguments of a system call could not be read.
+    #[error(
+        "could not inspect a system call of {process}: {source}; if the application switches to another user or makes \
+         itself non-dumpable, give `quorlite run` the CAP_SYS_PTRACE capability (`docker run --cap-add SYS_PTRACE`), \
+         or start `quorlite run` as the application's user"
+    )]
+    Inspection {
+        /// The name and ID of the calling process.
+        process: String,
+        /// The operating system error.
+        source: io::Error,
+    },
     /// A database is used in a way that cannot be replicated, e.g. with `journal_mode=OFF`.
     #[error("{0}")]
     Unsupported(String),
-}
-
-/// The role of a file according to SQLite's naming conventions, with the path of the database that it belongs to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum FileRole<'p> {
-    Database(&'p str),
-    Wal(&'p str),
-    Journal(&'p str),
-    SuperJournal,
-    SharedMemory,
-}
-
-impl FileRole<'_> {
-    fn from_path(path: &str) -> FileRole<'_> {
-        if let Some(database) = path.strip_suffix("-wal") {
-            FileRole::Wal(database)
-        } else if let Some(database) = path.strip_suffix("-journal") {
-            FileRole::Journal(database)
-        } else if path.ends_with("-shm") {
-            FileRole::SharedMemory
-        } else if is_super_journal(path) {
-            FileRole::SuperJournal
-        } else {
-            FileRole::Database(path)
-        }
-    }
-}
-
-/// Returns whether `path` is named like a SQLite super-journal: `NAME-mj` followed by nine hexadecimal digits.
-fn is_super_journal(path: &str) -> bool {
-    let end = path.rsplit_once("-mj").map(|(_, end)| end);
-    end.is_some_and(|end| end.len() == 9 && end.chars().all(|digit| digit.is_ascii_hexdigit()))
-}
-
-/// Returns whether a file is one of SQLite's auxiliary files: a journal, WAL, super-journal or shared-memory file.
-pub fn is_auxiliary_file(location: &Path) -> bool {
-    let Some(path) = location.to_str() else { return false };
-    match FileRole::from_path(path) {
-        FileRole::Database(_) => false,
-        FileRole::Wal(database) | FileRole::Journal(database) => Path::new(database).exists(),
-        FileRole::SuperJournal | FileRole::SharedMemory => true,
-    }
 }
 
 /// Tracking state for one of the application's databases.
@@ -127,11 +89,6 @@ struct Database {
     written_at: SystemTime,
     /// Whether some writes may have been missed, so that the next commit must compare every page with the local copy.
     needs_full_compare: bool,
-    /// Number of times that the first page was written without a journal.
-    unjournaled_header_writes: usize,
-    /// Whether a program such as `cp` is overwriting the whole file without SQLite. The file is then stored when it is
-    /// closed.
-    is_rewritten: bool,
 }
 
 impl Database {
@@ -144,8 +101,6 @@ impl Database {
             written: BTreeSet::new(),
             written_at: SystemTime::now(),
             needs_full_compare: id.is_none(),
-            unjournaled_header_writes: 0,
-            is_rewritten: false,
         }
     }
 }
@@ -155,44 +110,74 @@ pub struct Tracker {
     dir: PathBuf,
     /// Stores commits in the cluster.
     pub owner: Owner,
+    /// Replicates everything except the content of databases.
+    pub files: FileReconciler,
     databases: BTreeMap<String, Database>,
 }
 
 impl Tracker {
-    /// Creates a tracker. The files in `dir` are assumed to match the cluster's files.
-    pub fn new(dir: &Path, owner: Owner) -> io::Result<Tracker> {
+    /// Creates a tracker. The databases in the data directory are assumed to match the cluster's files.
+    pub fn new(owner: Owner, files: FileReconciler) -> Tracker {
+        let dir = files.dir.root.clone();
         let mut databases = BTreeMap::new();
-        for (path, id) in owner.copy.latest_files() {
-            let Some(file) = owner.copy.files.get(&id).filter(|file| file.length.is_some()) else {
-                continue;
-            };
-            if let Ok(metadata) = dir.join(&path).metadata() {
-                databases.insert(path, Database::new(Some(id), metadata.ino(), file.page_size));
+        for (path, id) in owner.copy.live_files() {
+            if let Ok(metadata) = dir.join(&path).metadata()
+                && !files.dir.is_excluded(Path::new(&path))
+            {
+                databases.insert(
+                    path,
+                    Database::new(Some(id), metadata.ino(), owner.copy.files[&id].page_size),
+                );
             }
         }
-        Ok(Tracker {
-            dir: dir.to_owned(),
+        Tracker {
+            dir,
             owner,
+            files,
             databases,
-        })
+        }
     }
 
-    /// Stores all databases in the data directory as one commit, and returns the number of databases. Also removes
-    /// files from the cluster that do not exist locally. Used for an application that previously ran without a cluster,
-    /// and for `--import`.
-    pub fn import(&mut self) -> Result<usize, TrackerError> {
-        let found = find_databases(&self.dir)?;
-        let paths: Vec<String> = found.into_iter().map(|found| found.path).collect();
-        self.store_databases(&paths)?;
-        let missing: Vec<String> = self
-            .owner
-            .copy
-            .latest_files()
-            .into_keys()
-            .filter(|path| !paths.contains(path) && !self.dir.join(path).exists())
-            .collect();
-        self.remove_from_cluster(&missing)?;
-        Ok(paths.len())
+    /// Returns the paths of the databases whose commits are replicated.
+    pub fn stored_databases(&self) -> impl Iterator<Item = &String> {
+        self.databases.keys().filter(|path| is_stored(&self.databases, path))
+    }
+
+    /// Stores all changes to ordinary files, except for the content of deferred files. Runs before every commit.
+    pub fn sync_files(&mut self) -> Result<(), TrackerError> {
+        let is_database = |path: &Path| path.to_str().is_some_and(|path| is_stored(&self.databases, path));
+        if !self.files.sync(&mut self.owner, &is_database)? {
+            return Ok(());
+        }
+        // A database that was deleted or overwritten stays in the cluster until its replacement has been stored.
+        let is_replaced = |path: &String| {
+            let kind = self.files.entries.get(Path::new(path)).map(|entry| &entry.kind);
+            !is_stored(&self.databases, path)
+                && !self.files.dir.is_excluded(Path::new(path))
+                && !matches!(kind, Some(EntryKind::Database | EntryKind::Pending))
+        };
+        let replaced: Vec<String> = self.owner.copy.live_files().into_keys().filter(is_replaced).collect();
+        self.remove_from_cluster(&replaced)
+    }
+
+    /// Makes the cluster match `paths` after they were changed without a commit, e.g. by a rename. Paths that contain a
+    /// database are stored as one commit, and the others are no longer treated as databases.
+    pub fn reconcile_databases(&mut self, paths: Vec<String>) -> Result<(), TrackerError> {
+        let is_database = |path: &String| {
+            let location = self.dir.join(path);
+            !location.is_symlink() && has_database_header(&location)
+        };
+        let (databases, others): (Vec<String>, Vec<String>) = paths.into_iter().partition(is_database);
+        self.sync_files()?;
+        self.store_databases(&databases)?;
+        self.remove_from_cluster(&others)?;
+        for path in databases {
+            self.files.mark_dirty(Path::new(&path));
+        }
+        for path in others {
+            self.forget_database(&path);
+        }
+        self.sync_files()
     }
 
     /// Handles a write of `bytes` at `offset` in the file at `path`, which is relative to the data directory. `open`
@@ -229,33 +214,37 @@ impl Tracker {
         Ok(())
     }
 
-    /// Records that the file at `path` is being opened with `O_TRUNC`. SQLite never opens a database this way, so if
-    /// the file is a database, another program such as `cp` is about to overwrite all of it.
-    pub fn record_truncating_open(&mut self, path: &str) {
-        if let Some(database) = self.databases.get_mut(path) {
-            (database.is_rewritten, database.needs_full_compare) = (true, true);
+    /// Treats `path` as an ordinary file until its next commit. For example, SQLite never opens a database with
+    /// `O_TRUNC`, so such a call means that a program like `cp` is about to overwrite the database.
+    pub fn forget_database(&mut self, path: &str) {
+        if self.databases.remove(path).is_some() {
+            self.files.mark_dirty(Path::new(path));
         }
     }
 
-    /// Handles the deletion of the file at `path`.
-    pub fn handle_unlink(&mut self, path: &str) -> Result<CallDecision, TrackerError> {
+    /// Handles the deletion of the file at `path`. `root` is the root directory of the calling process.
+    ///
+    /// If the file is a database, returns the paths of all its hard links. The caller must then delete the file and
+    /// pass these paths to [`Tracker::reconcile_databases`], because `link` followed by `unlink` moves a file.
+    pub fn handle_unlink(&mut self, path: &str, root: &Path) -> Result<Vec<String>, TrackerError> {
         match self.file_role(path) {
             FileRole::Journal(database) => self.handle_journal_end(database)?,
             FileRole::SuperJournal => {
-                let journals = self.databases_in_super_journal(path)?;
+                let journals = self.databases_in_super_journal(path, root)?;
                 self.store_journaled_commits(&journals)?;
             }
             FileRole::Wal(database) => self.handle_wal_reset(database)?,
-            FileRole::Database(database) if self.databases.contains_key(database) => {
-                self.remove_from_cluster(&[database.to_owned()])?;
-                return match std::fs::remove_file(self.dir.join(path)) {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
-                    _ => Ok(CallDecision::Emulated),
-                };
+            FileRole::Database(database) if is_stored(&self.databases, database) => {
+                self.sync_files()?;
+                let inode = self.databases.get(database).map(|database| database.inode);
+                let links = self.files.entries.iter().filter(|(_, entry)| entry.link_group == inode);
+                let links = links.filter_map(|(link, _)| link.to_str()).filter(|link| *link != path);
+                return Ok(links.chain([path]).map(Into::into).collect());
             }
-            FileRole::Database(_) | FileRole::SharedMemory => {}
+            FileRole::Database(database) => self.forget_database(database),
+            FileRole::SharedMemory => {}
         }
-        Ok(CallDecision::Proceed)
+        Ok(Vec::new())
     }
 
     /// Returns the role of the file at `path`. A tracked database is always treated as a database, even if its own name
@@ -271,99 +260,34 @@ impl Tracker {
     /// Stores the pages written to `database`, just before its journal is deleted, truncated or zeroed. Each of these
     /// journal operations finishes either a commit or a rollback.
     fn handle_journal_end(&mut self, database: &str) -> Result<(), TrackerError> {
-        if has_hot_journal(&self.dir, database) {
+        if has_hot_journal(&self.dir.join(database)) {
             self.store_journaled_commits(&[database.to_owned()])?;
         }
         Ok(())
     }
 
-    /// Handles a completed rename: stores the databases that are now at `to` in the cluster, and removes the databases
-    /// that were at `from` from the cluster. A path is `None` if it is outside the replicated part of the data
-    /// directory.
-    pub fn record_rename(&mut self, from: Option<&str>, to: Option<&str>) -> Result<(), TrackerError> {
-        let mut added = Vec::new();
-        if let Some(to) = to {
-            let database = match FileRole::from_path(to) {
-                FileRole::Wal(database) | FileRole::Database(database) => database,
-                _ => to,
-            };
-            added = find_databases(&self.dir)?
-                .into_iter()
-                .map(|found| found.path)
-                .filter(|path| is_inside(path, database))
-                .collect();
+    /// Returns the old and new paths of the databases that a rename moves or replaces. `from` or `to` is `None` if it
+    /// is outside the replicated part of the data directory.
+    pub fn databases_affected_by_rename(&self, from: Option<&str>, to: Option<&str>) -> Vec<String> {
+        let mut paths = BTreeSet::new();
+        // `RENAME_EXCHANGE` moves files in both directions.
+        for (source, target) in [(from, to), (to, from)] {
+            let Some(source) = source else { continue };
+            for database in self.stored_databases() {
+                let rest = database.strip_prefix(source);
+                if let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with('/')) {
+                    paths.insert(database.clone());
+                    paths.extend(target.map(|target| format!("{target}{rest}")));
+                } else if source.strip_suffix("-wal") == Some(database) {
+                    paths.insert(database.clone());
+                }
+            }
         }
-        let removed = |path: &&String| from.is_some_and(|from| is_inside(path, from)) && !self.dir.join(path).exists();
-        let removed: Vec<String> = self.databases.keys().filter(removed).cloned().collect();
-        self.store_databases(&added)?;
-        self.remove_from_cluster(&removed)
+        paths.into_iter().collect()
     }
 
-    /// Stores the current content of a file that was just closed. Skips databases whose commits are already replicated
-    /// through intercepted system calls.
-    pub fn store_closed_file(&mut self, path: &str) -> Result<(), TrackerError> {
-        let is_intercepted = |database: &Database| database.id.is_some() && !database.is_rewritten;
-        if self.databases.get(path).is_some_and(is_intercepted) {
-            return Ok(());
-        }
-        if !is_database(&self.dir.join(path)) {
-            return self.store_file(path);
-        }
-        if has_hot_journal(&self.dir, path) {
-            // A transaction is in progress, and its commit will be intercepted.
-            return Ok(());
-        }
-        let modified = self.metadata(path)?.modified()?;
-        self.store_databases(&[path.to_owned()])?;
-        if let Some(database) = self.databases.get_mut(path)
-            && SystemTime::now() < modified + MTIME_MARGIN
-        {
-            // The file was modified very recently, so a program such as `cp` may still be writing it, and a different
-            // process may have closed it. Store the file again the next time that it is closed.
-            (database.is_rewritten, database.needs_full_compare) = (true, true);
-        }
-        Ok(())
-    }
-
-    /// If the file at `path` no longer exists locally, removes it from the cluster. If `path` is a directory, checks
-    /// all files below it. Tracked databases are skipped, because their deletion is intercepted.
-    pub fn remove_missing_files(&mut self, path: &str) -> Result<(), TrackerError> {
-        let is_below = |file: &str| path.is_empty() || is_inside(file, path);
-        let live = self.owner.copy.latest_files().into_keys();
-        let is_gone =
-            |file: &String| is_below(file) && !self.databases.contains_key(file) && !self.dir.join(file).exists();
-        let gone: Vec<String> = live.filter(is_gone).collect();
-        self.remove_from_cluster(&gone)
-    }
-
-    /// Stores a non-database file if it has changed.
-    fn store_file(&mut self, path: &str) -> Result<(), TrackerError> {
-        let location = self.dir.join(path);
-        let Ok(file) = File::open(&location) else { return Ok(()) };
-        let metadata = file.metadata()?;
-        let length = metadata.len();
-        let live = self.owner.copy.latest_files().get(path).copied();
-        let is_new_and_empty = length == 0 && (live.is_none() || self.databases.contains_key(path));
-        if is_new_and_empty || live.is_some_and(|id| matches_copy(&file, length, &self.owner.copy, id).unwrap_or(false))
-        {
-            return Ok(());
-        }
-        let id = self
-            .owner
-            .create_file(path, FILE_PAGE_BYTES, metadata.mode() & 0o7777)?;
-        let mut transaction = self.owner.begin_commit();
-        transaction.begin_file(id, Some(length))?;
-        let mut page = vec![0; FILE_PAGE_BYTES as usize];
-        for number in 0..length.div_ceil(u64::from(FILE_PAGE_BYTES)) {
-            page.fill(0);
-            read_at(&file, &mut page, number * u64::from(FILE_PAGE_BYTES))?;
-            transaction.put_page(number as u32, &page)?;
-        }
-        Ok(transaction.finish()?)
-    }
-
-    /// Returns the databases whose journals are listed in a super-journal.
-    fn databases_in_super_journal(&self, path: &str) -> Result<Vec<String>, TrackerError> {
+    /// Returns the databases whose journals are listed in a super-journal. The listed paths are relative to `root`.
+    fn databases_in_super_journal(&self, path: &str, root: &Path) -> Result<Vec<String>, TrackerError> {
         let names = match std::fs::read(self.dir.join(path)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             names => names?,
@@ -372,11 +296,32 @@ impl Tracker {
             .split(|byte| *byte == 0)
             .filter_map(|name| std::str::from_utf8(name).ok());
         let journals = names.filter_map(|name| {
-            let inside = Path::new(name).strip_prefix(&self.dir).ok()?;
-            let database = inside.to_str()?.strip_suffix("-journal")?;
-            Some(database.to_owned())
+            let location = root.join(name.trim_start_matches('/'));
+            let database = location
+                .strip_prefix(&self.dir)
+                .ok()?
+                .to_str()?
+                .strip_suffix("-journal")?;
+            (!self.files.dir.is_excluded(Path::new(database))).then(|| database.to_owned())
         });
         Ok(journals.collect())
+    }
+
+    /// Prepares a commit to the database at `path`. Fails if the file has content but no SQLite header.
+    fn prepare_commit(&mut self, path: &str) -> Result<(), TrackerError> {
+        if is_stored(&self.databases, path) {
+            return self.sync_files();
+        }
+        if self.metadata(path).is_ok_and(|file| file.len() > 0) && !has_database_header(&self.dir.join(path)) {
+            return Err(TrackerError::Unsupported(format!(
+                "could not replicate {path}: the database has no SQLite header, probably because it is encrypted, \
+                 e.g. with SQLCipher; use an unencrypted database, or skip it with --exclude"
+            )));
+        }
+        self.sync_files()?;
+        // After this commit, the file is a database and its entry must change.
+        self.files.mark_dirty(Path::new(path));
+        Ok(())
     }
 
     fn metadata(&self, path: &str) -> io::Result<Metadata> {
@@ -398,24 +343,19 @@ impl Tracker {
 
     /// Records a page write to a database file, made by a rollback-journal transaction or by a checkpoint.
     fn handle_page_write(&mut self, path: &str, bytes: &[u8], offset: u64) -> Result<CallDecision, TrackerError> {
-        let is_new = !self.databases.contains_key(path);
-        let is_header_write = offset == 0 && bytes.starts_with(DATABASE_MAGIC);
-        let is_journaled = has_hot_journal(&self.dir, path) || has_wal(&self.dir, path);
-        if is_new && !is_header_write && !is_journaled {
-            // Nothing indicates that this file is a database.
-            return Ok(CallDecision::Proceed);
-        }
         let location = self.dir.join(path);
-        let database = self.track_database(path)?;
-        if !is_journaled && !database.is_rewritten {
-            database.unjournaled_header_writes += usize::from(is_header_write);
-            if database.id.is_some() || database.unjournaled_header_writes > UNJOURNALED_HEADER_WRITES_MAX {
+        if !has_hot_journal(&location) && !has_wal(&location) {
+            // Writing a database once from start to end is a copy. Writing its header again is a commit.
+            let is_commit = offset == 0 && bytes.starts_with(DATABASE_MAGIC) && has_database_header(&location);
+            if is_commit || is_stored(&self.databases, path) && self.track_database(path)?.id.is_some() {
                 return Err(TrackerError::Unsupported(format!(
                     "could not replicate {path}: the database is written without a journal because PRAGMA \
                      journal_mode is OFF or MEMORY; set journal_mode to WAL or DELETE"
                 )));
             }
+            return Ok(CallDecision::Proceed);
         }
+        let database = self.track_database(path)?;
         database.detect_external_changes(&location)?;
         database.written.insert(offset);
         database.written_at = SystemTime::now();
@@ -428,6 +368,10 @@ impl Tracker {
         (bytes, offset): (&[u8], u64),
         open: impl Fn() -> io::Result<File>,
     ) -> Result<CallDecision, TrackerError> {
+        if !self.dir.join(path).is_file() {
+            // This is an ordinary file whose name happens to end in `-wal`.
+            return Ok(CallDecision::Proceed);
+        }
         let inode = self.metadata(&format!("{path}-wal"))?.ino();
         let database = self.track_database(path)?;
         if database.wal.as_ref().is_none_or(|(_, known, _)| *known != inode) {
@@ -466,6 +410,7 @@ impl Tracker {
         let mut is_found = self.with_wal(path, |wal| wal.observe_write(&pending_write))?;
         while is_found {
             is_commit = true;
+            self.prepare_commit(path)?;
             self.store_wal_commit(path, &pending_write)?;
             is_found = self.with_wal(path, |wal| {
                 wal.accept_commit();
@@ -503,7 +448,7 @@ impl Tracker {
         if database.needs_full_compare || database.page_size != wal.page_size() {
             let file = File::open(dir.join(path))?;
             let content = DatabaseView::with_wal(file, wal, pending_write, wal.valid_frames())?;
-            return diff_and_commit_pages(owner, &mut [(path, database, content)], dir);
+            return diff_and_commit_pages(owner, &mut [(path, database, content)]);
         }
         let Some(id) = database.id else { return Ok(()) };
         let mut page = vec![0; wal.page_size() as usize];
@@ -568,7 +513,7 @@ impl Tracker {
         let id = match database.id {
             _ if content.page_size == 0 => return Ok(()),
             Some(id) if !database.needs_full_compare => id,
-            _ => return diff_and_commit_pages(owner, &mut [(path, database, content)], dir),
+            _ => return diff_and_commit_pages(owner, &mut [(path, database, content)]),
         };
         if wal.has_commits() {
             let unmodified_wal = PendingWrite {
@@ -595,6 +540,8 @@ impl Tracker {
             let location = self.dir.join(path);
             let Ok(file) = File::open(&location) else { continue };
             let content = DatabaseView::without_wal(file)?;
+            self.track_database(path)?;
+            self.prepare_commit(path)?;
             let database = self.track_database(path)?;
             database.detect_external_changes(&location)?;
             if content.page_size != 0 && (database.needs_full_compare || database.page_size != content.page_size) {
@@ -630,32 +577,18 @@ impl Tracker {
         }
         let mut all = Vec::new();
         for (path, database) in self.databases.iter_mut().filter(|(path, _)| paths.contains(path)) {
-            let file = File::open(self.dir.join(path))?;
-            let content = match File::open(self.dir.join(format!("{path}-wal"))) {
-                Ok(log) => {
-                    let unmodified_wal = PendingWrite {
-                        file: &log,
-                        bytes: &[],
-                        offset: 0,
-                    };
-                    let wal = WalTracker::scan(&log)?;
-                    DatabaseView::with_wal(file, &wal, &unmodified_wal, wal.committed_frames())?
-                }
-                Err(_) => DatabaseView::without_wal(file)?,
-            };
-            all.push((path.as_str(), database, content));
+            all.push((path.as_str(), database, DatabaseView::open(&self.dir.join(path))?));
         }
-        diff_and_commit_pages(&mut self.owner, &mut all, &self.dir)
+        diff_and_commit_pages(&mut self.owner, &mut all)
     }
 
     fn remove_from_cluster(&mut self, paths: &[String]) -> Result<(), TrackerError> {
-        let live = self.owner.copy.latest_files();
+        let live = self.owner.copy.live_files();
         let mut transaction = self.owner.begin_commit();
         for path in paths {
             if let Some(id) = live.get(path) {
                 transaction.begin_file(*id, None)?;
             }
-            self.databases.remove(path);
         }
         Ok(transaction.finish()?)
     }
@@ -682,12 +615,10 @@ impl Database {
 fn diff_and_commit_pages(
     owner: &mut Owner,
     all: &mut [(&str, &mut Database, DatabaseView)],
-    dir: &Path,
 ) -> Result<(), TrackerError> {
     for (path, database, content) in all.iter_mut() {
         if database.id.is_none() || database.page_size != content.page_size {
-            let mode = dir.join(*path).metadata()?.mode() & 0o7777;
-            database.id = Some(owner.create_file(path, content.page_size.max(512), mode)?);
+            database.id = Some(owner.create_file(path, content.page_size.max(512))?);
             database.page_size = content.page_size;
         }
     }
@@ -701,98 +632,11 @@ fn diff_and_commit_pages(
     }
     transaction.finish()?;
     for (_, database, _) in all {
-        (database.needs_full_compare, database.is_rewritten) = (false, false);
+        database.needs_full_compare = false;
         database.written.clear();
         database.written_at = SystemTime::now();
     }
     Ok(())
-}
-
-/// A database as SQLite would read it: the main file, overlaid with the newer pages in its WAL.
-struct DatabaseView {
-    file: File,
-    page_size: u32,
-    pages: u32,
-    newer: Option<WalPages>,
-}
-
-/// The pages in a WAL, including the effect of a pending write.
-struct WalPages {
-    wal: File,
-    bytes: Vec<u8>,
-    offset: u64,
-    positions: BTreeMap<u32, u64>,
-}
-
-impl DatabaseView {
-    /// Creates a view of the database file alone. The page size is 0 if the file is empty or is not a database.
-    fn without_wal(file: File) -> io::Result<DatabaseView> {
-        let mut header = [0; 18];
-        let is_database = read_at(&file, &mut header, 0)? == header.len() && header.starts_with(DATABASE_MAGIC);
-        let page_size = match u32::from(u16::from_be_bytes([header[16], header[17]])) {
-            _ if !is_database => 0,
-            1 => 65536,
-            size => size,
-        };
-        let length = file.metadata()?.len();
-        Ok(DatabaseView {
-            file,
-            page_size,
-            pages: length.checked_div(page_size.into()).unwrap_or_default() as u32,
-            newer: None,
-        })
-    }
-
-    /// Creates a view of the database file overlaid with the first `frames` frames of its WAL.
-    fn with_wal(
-        file: File,
-        wal: &WalTracker,
-        pending_write: &PendingWrite<'_>,
-        frames: u32,
-    ) -> io::Result<DatabaseView> {
-        let content = DatabaseView::without_wal(file)?;
-        if frames == 0 {
-            return Ok(content);
-        }
-        let newest = wal.pages_in_frames(pending_write, 0..frames)?.into_iter();
-        Ok(DatabaseView {
-            page_size: wal.page_size(),
-            pages: wal.database_pages(),
-            newer: Some(WalPages {
-                wal: pending_write.file.try_clone()?,
-                bytes: pending_write.bytes.to_vec(),
-                offset: pending_write.offset,
-                positions: newest.map(|(page, frame)| (page, wal.page_offset(frame))).collect(),
-            }),
-            ..content
-        })
-    }
-
-    fn length(&self) -> u64 {
-        u64::from(self.pages) * u64::from(self.page_size)
-    }
-
-    /// Reads a page, numbered from 1. A page that was never written reads as zeros.
-    fn read_page(&self, number: u32) -> io::Result<Vec<u8>> {
-        let mut page = vec![0; self.page_size as usize];
-        let newer = self
-            .newer
-            .as_ref()
-            .and_then(|newer| Some((newer, *newer.positions.get(&number)?)));
-        if let Some((newer, position)) = newer {
-            let wal = PendingWrite {
-                file: &newer.wal,
-                bytes: &newer.bytes,
-                offset: newer.offset,
-            };
-            if !wal.read(&mut page, position)? {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-        } else {
-            read_at(&self.file, &mut page, u64::from(number - 1) * u64::from(self.page_size))?;
-        }
-        Ok(page)
-    }
 }
 
 /// Calls `open`, which reopens the application's file through `/proc`. This must happen before the commit is stored,
@@ -805,41 +649,7 @@ fn open_if_alive(open: impl Fn() -> io::Result<File>) -> io::Result<Option<File>
     }
 }
 
-/// Returns whether `path` is `dir` or is below it.
-fn is_inside(path: &str, dir: &str) -> bool {
-    path == dir || path.strip_prefix(dir).is_some_and(|rest| rest.starts_with('/'))
-}
-
-/// Returns whether `file`, which is `length` bytes long, has the same content as file `id` in the local copy.
-fn matches_copy(file: &File, length: u64, copy: &LocalCopy, id: i64) -> io::Result<bool> {
-    if copy.files.get(&id).and_then(|stored| stored.length) != Some(length) {
-        return Ok(false);
-    }
-    let stored = File::open(copy.local_path(id))?;
-    let (mut one, mut other) = (vec![0; COMPARE_CHUNK_BYTES], vec![0; COMPARE_CHUNK_BYTES]);
-    for at in (0..length).step_by(COMPARE_CHUNK_BYTES) {
-        let (first, second) = (read_at(file, &mut one, at)?, read_at(&stored, &mut other, at)?);
-        if one[..first] != other[..second] {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-/// Returns whether a database has a rollback journal with a valid header. Either a transaction is in progress, or a
-/// crash has left a hot journal that SQLite will roll back.
-pub fn has_hot_journal(dir: &Path, database: &str) -> bool {
-    let mut magic = [0; 8];
-    let journal = File::open(dir.join(format!("{database}-journal")));
-    journal.is_ok_and(|journal| read_at(&journal, &mut magic, 0).is_ok() && magic == JOURNAL_MAGIC)
-}
-
-fn has_wal(dir: &Path, database: &str) -> bool {
-    let wal = dir.join(format!("{database}-wal")).metadata();
-    wal.is_ok_and(|wal| wal.len() > 0)
-}
-
-/// Returns whether `location` is a database, a WAL or a directory, so that the tracker must handle its rename.
-pub fn is_relevant_rename(location: &Path) -> bool {
-    location.is_dir() || location.to_str().is_some_and(|path| path.ends_with("-wal")) || is_database(location)
+/// Returns whether `path` is a database whose commits are replicated.
+fn is_stored(databases: &BTreeMap<String, Database>, path: &str) -> bool {
+    databases.get(path).is_some_and(|database| database.id.is_some())
 }

@@ -259,7 +259,7 @@ fn usage_text() -> String {
          quorlite bench --help           generate load and report throughput and latency\n       \
          quorlite proxy --help           forward requests to the cluster with automatic failover\n       \
          quorlite rolling-restart --help restart all nodes, one at a time, without downtime\n       \
-         quorlite run --help             run a SQLite application with automatic failover\n       \
+         quorlite run --help             run a SQLite application with automatic failover (experimental)\n       \
          quorlite settings --help        show or change the cluster settings\n       \
          quorlite generate man | bash | zsh | fish\n\n\
          {}",

@@ -1,6 +1,9 @@
 //! Tests `quorlite run` with a real application and a real node: existing data, unsupported setups, port forwarding and
-//! failover. Each of the two simulated machines has its own directory and port. Crashes are tested separately, by
-//! `scripts/takeovers`.
+//! failover. Each of the two simulated machines has its own directory and port. `scripts/takeovers` tests many more
+//! crashes.
+
+mod files;
+mod operations;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,6 +15,21 @@ use crate::node::{Node, http_get, send_signal, wait_until};
 use crate::ports::free_port;
 
 const APPLICATION_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
+
+/// Helper functions for the programs that [`Machine::start_python`] runs in the data directory.
+const PYTHON_PRELUDE: &str = "
+import os, signal, sqlite3, sys
+os.chdir(sys.argv[1])
+def read(path):
+    with open(path) as file: return file.read()
+def write(path, text):
+    with open(path, 'w') as file: file.write(text)
+def sql(script, path='app.db'):
+    db = sqlite3.connect(path, isolation_level=None)
+    rows = [db.execute(statement).fetchall() for statement in script.split(';')]
+    db.close()
+    return rows[-1]
+";
 
 /// A simulated machine, on which a `quorlite run` process (the supervisor) runs the application.
 struct Machine<'n> {
@@ -46,7 +64,30 @@ impl Machine<'_> {
         self.start_command(flags, &["python3", APPLICATION_PATH, &dir, &port]);
     }
 
+    fn start_python(&mut self, flags: &[&str], program: &str) {
+        let (program, dir) = (format!("{PYTHON_PRELUDE}{program}"), self.dir.display().to_string());
+        self.start_command(flags, &["python3", "-c", &program, &dir]);
+    }
+
+    /// Runs a Python program as the application until it exits, and returns its output.
+    fn run_python(&mut self, flags: &[&str], program: &str) -> String {
+        self.start_python(flags, program);
+        assert_eq!(self.wait_for_exit().0, Some(0));
+        self.output()
+    }
+
+    /// Checks that the supervisor fails with a message that contains `reason`.
+    fn expect_failure(&mut self, flags: &[&str], program: &str, reason: &str) {
+        self.start_python(flags, program);
+        let (code, log_text) = self.wait_for_exit();
+        assert!(code == Some(1) && log_text.contains(reason), "{code:?}: {reason}");
+    }
+
     fn start_command(&mut self, flags: &[&str], application: &[&str]) {
+        self.spawn(&mut self.command(flags, application));
+    }
+
+    fn command(&self, flags: &[&str], application: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         command
             .args(["run", "--name", "notes", "--address", "127.0.0.1"])
@@ -55,10 +96,51 @@ impl Machine<'_> {
             .arg(&self.dir)
             .args(flags)
             .arg("--")
-            .args(application);
-        let log = File::create(self.log_path()).unwrap();
-        command.stdin(Stdio::null()).stderr(log).stdout(Stdio::null());
+            .args(application)
+            .stdin(Stdio::null());
+        command
+    }
+
+    fn spawn(&mut self, command: &mut Command) {
+        command.stderr(File::create(self.log_path()).unwrap());
+        command.stdout(File::create(self.dir.with_extension("out")).unwrap());
         self.process = Some(command.spawn().unwrap());
+    }
+
+    fn output(&self) -> String {
+        std::fs::read_to_string(self.dir.with_extension("out"))
+            .unwrap()
+            .trim()
+            .to_owned()
+    }
+
+    fn wait_for_output(&mut self, text: &str) {
+        wait_until(text, || {
+            assert_eq!(self.process.as_mut().unwrap().try_wait().unwrap(), None);
+            self.output().contains(text)
+        });
+    }
+
+    /// Returns the names at the top level of all `.quorlite/kept-TIME` directories.
+    fn kept_files(&self) -> Vec<String> {
+        let list = |dir: PathBuf| std::fs::read_dir(dir).unwrap().flatten();
+        let kept =
+            list(self.dir.join(".quorlite")).filter(|dir| dir.file_name().to_str().unwrap().starts_with("kept-"));
+        let files = kept.flat_map(|dir| list(dir.path()));
+        let mut names = Vec::from_iter(files.map(|file| file.file_name().into_string().unwrap()));
+        names.sort();
+        names
+    }
+
+    fn signal(&self, signal: Signal) {
+        send_signal(self.process.as_ref().unwrap().id(), signal);
+    }
+
+    /// Simulates a crash, and waits until the application has been killed too.
+    fn kill(&mut self) {
+        self.signal(Signal::KILL);
+        self.wait_for_exit();
+        File::open(self.dir.join(".quorlite/lock")).unwrap().lock().unwrap();
     }
 
     fn wait_for_log(&self, text: &str) {
@@ -74,7 +156,7 @@ impl Machine<'_> {
 
     /// Stops the supervisor with SIGTERM, as a service manager would.
     fn stop(&mut self) -> (Option<i32>, String) {
-        send_signal(self.process.as_ref().unwrap().id(), Signal::TERM);
+        self.signal(Signal::TERM);
         self.wait_for_exit()
     }
 
@@ -127,7 +209,7 @@ fn existing_data_is_replicated_and_survives_failover() {
     let setup_sql = "PRAGMA journal_mode=WAL; CREATE TABLE note(text); INSERT INTO note VALUES('old')";
     run_sql_unsupervised(&ada.dir.join("notes.db"), setup_sql);
     ada.start(&[]);
-    ada.wait_for_log("imported 1 local databases");
+    ada.wait_for_log("imported local changes into the cluster:\n  notes.db");
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "old");
     bob.start(&[]);
     bob.wait_for_log("is running the application; this machine is on standby");
@@ -143,14 +225,12 @@ fn existing_data_is_replicated_and_survives_failover() {
     ada.send_request("/sql/copy.db?DELETE FROM note");
     ada.send_request("/copy/notes.db?copy.db");
     ada.send_request("/sql/copy.db?INSERT INTO note VALUES('copied')");
-    wait_until("the file to be replicated", || {
-        run_status_command(&node).contains("keys/private")
+    wait_until("the status to list all files", || {
+        let status = run_subcommand(&node, &["status"]);
+        status.contains("notes: runs on ")
+            && status.contains("databases: 3 (")
+            && status.contains("other files: 2 (6 B)")
     });
-    let status = run_status_command(&node);
-    assert!(
-        status.contains("notes: runs on ") && status.contains("notes.db: "),
-        "{status}"
-    );
     // The application can restart itself.
     let _ = http_get(ada.port, "/restart");
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
@@ -178,12 +258,15 @@ fn existing_data_is_replicated_and_survives_failover() {
     assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
 }
 
-fn run_status_command(node: &Node) -> String {
+/// Runs `quorlite run` with a subcommand, and returns its output followed by its error message.
+fn run_subcommand(node: &Node, args: &[&str]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
-        .args(["run", "status", "--nodes", &format!("127.0.0.1:{}", node.port)])
+        .args(["run", "--nodes", &format!("127.0.0.1:{}", node.port)])
+        .args(args)
         .output()
         .unwrap();
-    String::from_utf8(output.stdout).unwrap()
+    assert_eq!(output.status.success(), !output.stdout.is_empty());
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
 #[test]
@@ -200,7 +283,7 @@ fn unknown_local_databases_require_import_or_discard() {
     bob.start(&[]);
     let (code, log_text) = bob.wait_for_exit();
     assert!(
-        code == Some(1) && log_text.contains("notes.db (") && log_text.contains("--import"),
+        code == Some(1) && log_text.contains("\n  notes.db\n") && log_text.contains("--import"),
         "{log_text}"
     );
     bob.start(&["--import"]);
@@ -220,14 +303,7 @@ fn unknown_local_databases_require_import_or_discard() {
     ada.stop();
 
     // Simulate running the application without a supervisor.
-    let later = std::time::SystemTime::now() + std::time::Duration::from_secs(60);
     run_sql_unsupervised(&ada.dir.join("notes.db"), "INSERT INTO note VALUES('alone')");
-    File::options()
-        .write(true)
-        .open(ada.dir.join("notes.db"))
-        .unwrap()
-        .set_modified(later)
-        .unwrap();
     ada.start(&[]);
     assert!(ada.wait_for_exit().1.contains("--discard"));
     ada.start(&["--discard"]);

@@ -7,6 +7,7 @@ It knows nothing of a cluster.
   GET /sql/DATABASE?SQL       runs statements, each committed by itself; answers the rows of the last one
   GET /write/FILE?TEXT        writes a file
   GET /copy/FILE?TARGET       copies a file over another, as restores do
+  GET /hold                   starts a response and never finishes it
   GET /restart                starts again in the same process
   GET /end?CODE               ends
 """
@@ -16,6 +17,7 @@ import os
 import shutil
 import sqlite3
 import sys
+import threading
 import urllib.parse
 
 folder, port = sys.argv[1:]
@@ -47,6 +49,9 @@ def run(path, argument):
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         path, _, argument = self.path.partition("?")
+        if path == "/hold":
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n")
+            threading.Event().wait()
         try:
             status, answer = 200, run(urllib.parse.unquote(path), urllib.parse.unquote_plus(argument))
         except (OSError, sqlite3.Error) as error:

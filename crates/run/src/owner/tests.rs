@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
 use crate::cluster::{ClusterAccess, ClusterClient, ClusterError};
-use crate::copy::{CopyError, LocalCopy};
+use crate::copy::LocalCopy;
 
 /// A small page size, so that many changes hit the same page.
 const PAGE_BYTES: usize = 512;
@@ -186,16 +186,6 @@ fn read_file_content(copy: &LocalCopy) -> Vec<u8> {
         .map_or_else(Vec::new, |id| std::fs::read(copy.local_path(*id)).unwrap())
 }
 
-fn fetch_copy_with_retry(cluster: &ClusterClient, app: i64, dir: &Path) -> LocalCopy {
-    loop {
-        match LocalCopy::fetch(cluster, app, dir) {
-            Ok(copy) => return copy,
-            Err(CopyError::Stale | CopyError::Cluster(ClusterError::Unknown(_))) => {}
-            Err(error) => panic!("{error}"),
-        }
-    }
-}
-
 fn become_owner(access: &Arc<ClusterAccess>, app: i64, rng: &mut Rng, dir: &Path) -> TestOwner {
     let cluster = ClusterClient::new(access).unwrap();
     let epoch = rng.below(1 << 30) as i64 + 1;
@@ -207,10 +197,10 @@ fn become_owner(access: &Arc<ClusterAccess>, app: i64, rng: &mut Rng, dir: &Path
             Err(error) => panic!("{error}"),
         }
     }
-    let copy = fetch_copy_with_retry(&cluster, app, &dir.join(epoch.to_string()));
+    let copy = LocalCopy::fetch_with_retry(&cluster, app, &dir.join(epoch.to_string())).unwrap();
     let (content, file) = (read_file_content(&copy), copy.latest_files().get("a.db").copied());
     let mut owner = Owner::new(cluster, app, epoch, copy);
-    let file = file.unwrap_or_else(|| owner.create_file("a.db", PAGE_BYTES as u32, 0o600).unwrap());
+    let file = file.unwrap_or_else(|| owner.create_file("a.db", PAGE_BYTES as u32).unwrap());
     TestOwner {
         owner: Arc::new(Mutex::new(owner)),
         file,
@@ -276,7 +266,7 @@ fn run_random_scenario(seed: u64) {
                 former.push(std::mem::replace(&mut current, next));
             }
             17 => {
-                let copy = fetch_copy_with_retry(&cluster, app, &dir.path().join("standby"));
+                let copy = LocalCopy::fetch_with_retry(&cluster, app, &dir.path().join("standby")).unwrap();
                 assert!(
                     read_file_content(&copy) == current.content,
                     "seed {seed}, step {step}: a standby's copy differs from the last acknowledged commit"
