@@ -7,15 +7,9 @@
 //!
 //! Reads also use [`Statement`], but their results are streamed; see [`crate::rows`].
 
-use std::time::Duration;
-
 use bytes::Bytes;
 
-/// SQLite VM steps allowed per microsecond of a write's `db_timeout`.
-///
-/// A write's timeout is converted to a number of steps because every replica must stop the write at the same point. The
-/// value is about the speed of a fast CPU core, so a write is rarely stopped before its timeout has actually elapsed.
-pub const STEPS_PER_US: u64 = 100;
+use crate::error::SqlError;
 
 /// A write request, as it is proposed and stored in the log.
 ///
@@ -39,16 +33,15 @@ pub struct WriteRequest {
     /// Seed for `random()` and `randomblob()`.
     #[prost(fixed64, tag = "5")]
     pub seed: u64,
-    /// Maximum number of VM steps, if the client set a timeout (see [`steps_for_timeout`]). 0 selects the default
-    /// budget.
-    #[prost(uint64, tag = "6")]
-    pub steps_max: u64,
     /// Idempotency key, which makes the request safe to retry.
     #[prost(message, optional, tag = "7")]
     pub key: Option<IdempotencyKey>,
     /// Whether the statements may access the tables in which `quorlite run` stores application files.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
+    /// The settings and counters of the client's session. If absent, the write uses the cluster's.
+    #[prost(message, optional, tag = "12")]
+    pub session: Option<SessionContext>,
 }
 
 /// The HTTP endpoint whose rules a request's statements follow.
@@ -59,12 +52,8 @@ pub enum RequestKind {
     Execute = 0,
     /// `/db/request`: reads return rows and run in the same transaction as the writes.
     Request = 1,
-}
-
-/// Converts a write's `db_timeout` to a VM step budget of at least one step.
-pub fn steps_for_timeout(db_timeout: Duration) -> u64 {
-    let us = u64::try_from(db_timeout.as_micros()).unwrap_or(u64::MAX);
-    us.saturating_mul(STEPS_PER_US).max(1)
+    /// `/db/query`: reads return rows, and writes are rejected.
+    Query = 2,
 }
 
 /// SQLite's per-connection counters. A client session preserves them from one transaction to the next, as a SQLite
@@ -80,6 +69,47 @@ pub struct SessionCounters {
     /// `total_changes()`.
     #[prost(sint64, tag = "3")]
     pub total_changes: i64,
+}
+
+/// The part of a client session's state that affects the results of statements.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct SessionContext {
+    /// The counters before the first statement.
+    #[prost(message, required, tag = "1")]
+    pub counters: SessionCounters,
+    /// The settings that the session has changed with a PRAGMA, with one bit for each `sql::Setting`.
+    #[prost(uint32, tag = "2")]
+    pub overridden_settings: u32,
+    /// The values of the overridden settings.
+    #[prost(uint32, tag = "3")]
+    pub enabled_settings: u32,
+}
+
+impl SessionContext {
+    /// Returns the session's value of the setting with this bit, or `None` if the cluster's default applies.
+    pub fn setting(&self, bit: u32) -> Option<bool> {
+        (self.overridden_settings & bit != 0).then_some(self.enabled_settings & bit != 0)
+    }
+}
+
+/// Metadata about a statement, obtained by preparing it without running it.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct StatementDescription {
+    /// The parameter names, including their prefix characters. A plain `?` has an empty name.
+    #[prost(string, repeated, tag = "1")]
+    pub parameters: Vec<String>,
+    /// The names of the result columns.
+    #[prost(string, repeated, tag = "2")]
+    pub names: Vec<String>,
+    /// The declared types of the result columns, in lower case; empty for a column without one.
+    #[prost(string, repeated, tag = "3")]
+    pub types: Vec<String>,
+    /// Whether the statement is an EXPLAIN.
+    #[prost(bool, tag = "4")]
+    pub is_explain: bool,
+    /// Whether the statement is read-only.
+    #[prost(bool, tag = "5")]
+    pub is_readonly: bool,
 }
 
 /// SQL text and its parameters. The text may contain several statements, which run as one unit.
@@ -285,8 +315,24 @@ impl WriteReply {
             error: Some(RequestFailure {
                 message: message.into(),
                 code: code.into(),
+                sqlite_code: 0,
             }),
             index: 0,
+        }
+    }
+}
+
+impl From<SqlError> for WriteReply {
+    /// Creates the reply for a request that was rolled back by an error outside its statements, e.g. a deferred foreign
+    /// key violation.
+    fn from(error: SqlError) -> Self {
+        Self {
+            error: Some(RequestFailure {
+                message: error.message,
+                code: String::new(),
+                sqlite_code: error.code,
+            }),
+            ..Self::default()
         }
     }
 }
@@ -300,6 +346,9 @@ pub struct RequestFailure {
     /// A stable, machine-readable error code such as `key_reused`; empty if there is none.
     #[prost(string, tag = "2")]
     pub code: String,
+    /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
+    #[prost(int32, tag = "3")]
+    pub sqlite_code: i32,
 }
 
 /// The result of one statement.
@@ -311,6 +360,9 @@ pub struct StatementResult {
     /// Execution time in SQLite on the responding node, in nanoseconds. It is never part of the replicated state.
     #[prost(uint64, tag = "4")]
     pub elapsed_ns: u64,
+    /// The session's counters after the statement. Present only if the request has a [`SessionContext`].
+    #[prost(message, optional, tag = "12")]
+    pub counters: Option<SessionCounters>,
 }
 
 impl StatementResult {
@@ -318,7 +370,16 @@ impl StatementResult {
     pub fn new(kind: OutcomeKind) -> Self {
         Self {
             kind: Some(kind),
-            elapsed_ns: 0,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the error if the statement failed, either before or after returning rows.
+    pub fn error(&self) -> Option<&SqlError> {
+        match self.kind.as_ref()? {
+            OutcomeKind::Error(error) => Some(error),
+            OutcomeKind::Rows(rows) => rows.error.as_ref(),
+            OutcomeKind::Changes(_) => None,
         }
     }
 }
@@ -333,9 +394,9 @@ pub enum OutcomeKind {
     /// The rows returned by a read or a RETURNING clause.
     #[prost(message, tag = "2")]
     Rows(ResultSet),
-    /// The statement failed before returning any rows. Contains SQLite's error message, unchanged.
-    #[prost(string, tag = "3")]
-    Error(String),
+    /// The statement failed before returning any rows.
+    #[prost(message, tag = "3")]
+    Error(SqlError),
 }
 
 /// The values of SQLite's `last_insert_rowid()` and `changes()` after a write statement.
@@ -363,8 +424,8 @@ pub struct ResultSet {
     #[prost(message, repeated, tag = "3")]
     pub rows: Vec<Row>,
     /// The error, if the statement failed partway. `rows` contains the rows returned before the failure.
-    #[prost(string, optional, tag = "4")]
-    pub error: Option<String>,
+    #[prost(message, optional, tag = "4")]
+    pub error: Option<SqlError>,
 }
 
 /// A result row, with one cell per column.

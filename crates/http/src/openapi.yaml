@@ -28,12 +28,15 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/atomic"
+        - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/queue"
         - $ref: "#/components/parameters/wait"
         - $ref: "#/components/parameters/noleader"
@@ -71,6 +74,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -78,6 +82,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
       responses: &read
         "200": { $ref: "#/components/responses/Results" }
         "301": { $ref: "#/components/responses/Redirect" }
@@ -105,6 +110,7 @@ paths:
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -112,6 +118,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *read
   /db/transaction:
@@ -245,11 +252,13 @@ paths:
         - $ref: "#/components/parameters/min_index"
         - $ref: "#/components/parameters/transaction"
         - $ref: "#/components/parameters/atomic"
+        - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/pretty"
         - $ref: "#/components/parameters/timings"
         - $ref: "#/components/parameters/associative"
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
+        - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/raft_index"
@@ -257,6 +266,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
         - $ref: "#/components/parameters/transaction_token"
+        - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
       requestBody: { $ref: "#/components/requestBodies/StatementsJson" }
@@ -707,11 +717,11 @@ paths:
   /quorlite/queries:
     get:
       tags: [diagnostics]
-      summary: List the reads that are running on this node
+      summary: List the reads and writes that are running on this node
       operationId: queries
       responses:
         "200":
-          description: The running reads, oldest first.
+          description: The running reads and the writes that can still be canceled, oldest first.
           content:
             application/json:
               schema:
@@ -722,9 +732,10 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [id, sql, age, client]
+                      required: [id, kind, sql, age, client]
                       properties:
                         id: { type: integer }
+                        kind: { type: string, enum: [read, write, waiting_write] }
                         sql: { type: string }
                         age: { type: number }
                         client: { type: string, nullable: true }
@@ -733,7 +744,7 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
     delete:
       tags: [diagnostics]
-      summary: Cancel a running read
+      summary: Cancel a read or a write
       operationId: endQuery
       parameters:
         - name: id
@@ -746,68 +757,6 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "404": { $ref: "#/components/responses/Text" }
-  /quorlite/skip:
-    post:
-      tags: [cluster]
-      summary: Skip a log entry that is blocking all later writes
-      operationId: skip
-      parameters:
-        - name: index
-          in: query
-          required: true
-          description: The log index of the entry, shown as store.raft.applying_index in /status.
-          schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
-        - name: force
-          in: query
-          allowEmptyValue: true
-          description: Skip the entry even if a voter has applied it or is unreachable. This can discard an acknowledged write.
-          schema: { type: string }
-        - $ref: "#/components/parameters/timeout"
-      responses:
-        "200":
-          description: The entry was skipped and had no effect.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [skipped, skip_index, message]
-                properties:
-                  skipped: { type: integer }
-                  skip_index: { type: integer }
-                  message: { type: string }
-        "400": { $ref: "#/components/responses/BadRequest" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
-        "409": { $ref: "#/components/responses/Text" }
-        "500": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
-  /quorlite/retry:
-    post:
-      tags: [cluster]
-      summary: Retry applying the blocked log entry on this node
-      operationId: retry
-      parameters:
-        - name: index
-          in: query
-          required: true
-          description: The log index of the entry, shown as store.raft.blocked_index in /status.
-          schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
-      responses:
-        "200":
-          description: The node is retrying the entry. If the entry crashes the process again, it remains blocked after the restart.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [retried, message]
-                properties:
-                  retried: { type: integer }
-                  message: { type: string }
-        "400": { $ref: "#/components/responses/BadRequest" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
-        "409": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
   /quorlite/resync:
     post:
       tags: [cluster]
@@ -1052,7 +1001,9 @@ components:
     transaction: { name: transaction, in: query, allowEmptyValue: true, description: Run the statements in one transaction. Enabled when present., schema: { type: boolean } }
     associative: { name: associative, in: query, allowEmptyValue: true, description: Return rows as objects. Enabled when present., schema: { type: boolean } }
     blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: Return BLOBs as arrays of bytes instead of Base64. Enabled when present., schema: { type: boolean } }
+    dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
+    stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
@@ -1069,6 +1020,7 @@ components:
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     linearizable_timeout: { name: linearizable_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
+    session: { name: X-Quorlite-Session, in: header, description: "`new` to start a session, or the value of this header in the session's previous response.", schema: { type: string, pattern: "^[A-Za-z0-9_-]+$" } }
     idempotency_key: { name: Idempotency-Key, in: header, schema: { type: string, pattern: "^[!-~]{1,255}$" } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
   requestBodies:
@@ -1165,7 +1117,7 @@ components:
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The write was applied, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
-        - {"enum": ["skipped"], "x-status": 200, "description": "The leader or an operator skipped the log entry because it blocked the entries after it.", "x-write-applied": "No", "x-retry": "No. The same write is likely to block the cluster again."}
+        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, or has crashed the server twice.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
         - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
         - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout or a node restart.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
@@ -1176,6 +1128,7 @@ components:
       properties:
         results: { type: array, items: { type: object } }
         error: { type: string }
+        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error. A failed statement has the same field in its element of `results`." }
         code: { $ref: "#/components/schemas/ErrorCode" }
         time: { type: number }
         raft_index: { type: integer }

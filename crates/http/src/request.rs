@@ -309,12 +309,6 @@ impl Params {
         self.text("min_index").and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
-    /// Returns the `index` parameter, or `None` if it is absent or not a number. The endpoints that skip or retry a log
-    /// entry use this parameter to identify the entry.
-    pub fn index(&self) -> Option<u64> {
-        self.text("index").and_then(|text| text.parse().ok())
-    }
-
     /// Returns the `atomic` parameter, or `None` if it is absent. `?atomic` without a value means true.
     pub fn atomic(&self) -> Option<bool> {
         self.text("atomic").and_then(|text| parse_bool(&text))
@@ -332,14 +326,16 @@ impl Params {
 
     /// Returns the requested response format.
     pub fn style(&self) -> ResponseStyle {
+        let stored_values = self.has_flag("stored_values");
         ResponseStyle {
             pretty: self.has_flag("pretty"),
             timings: self.has_flag("timings"),
             associative: self.has_flag("associative"),
-            blob_array: self.has_flag("blob_array"),
+            blob_array: stored_values || self.has_flag("blob_array"),
             qualify_columns: self.has_flag("qualify_columns"),
             raft_index: self.has_flag("raft_index"),
-            stored_dates: self.has_flag("stored_dates"),
+            stored_dates: stored_values || self.has_flag("stored_dates"),
+            stored_values,
         }
     }
 

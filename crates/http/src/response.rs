@@ -190,6 +190,9 @@ impl Body for Payload {
 /// have status 200, this error has status 422.
 const KEY_REUSED_CODE: &str = "key_reused";
 
+/// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
+const WRITE_DISCARDED_CODE: &str = "write_discarded";
+
 /// The `Retry-After` value, in seconds, for a failed request that is safe to retry.
 const RETRY_AFTER_S: u32 = 1;
 
@@ -227,10 +230,17 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
+        FailureKind::WriteTimeout | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
-    request_failed(style, error.to_string(), code)
+    let tail = ResponseTail {
+        error: Some(error.to_string()),
+        code: code.map(Cow::Borrowed),
+        sqlite_code: error.sqlite_code,
+        ..ResponseTail::default()
+    };
+    without_results(style, &tail)
 }
 
 /// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one
@@ -284,6 +294,7 @@ pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> Api
     let tail = ResponseTail {
         error: Some(failure.message.clone()),
         code: Some(failure.code.clone().into()).filter(|code: &Cow<'_, str>| !code.is_empty()),
+        sqlite_code: failure.sqlite_code,
         ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);

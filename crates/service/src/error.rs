@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use command::error::SqlError;
 use store::error::{WriteOutcome, error_chain};
 
 #[cfg(test)]
@@ -13,6 +14,12 @@ mod tests;
 
 /// Error code for a write that may or may not have taken effect.
 pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
+
+/// Error code for a retried write whose idempotency key may have expired. An earlier attempt may have taken effect.
+pub const KEY_EXPIRED: &str = "unknown";
+
+/// Error code for a write that took effect, but whose results are not available.
+pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
 
 /// Error code for a write that definitely did not take effect.
 pub const NOT_APPENDED: &str = "not_appended";
@@ -31,6 +38,9 @@ pub struct Error {
     /// API URL. Empty for all other kinds.
     #[prost(string, tag = "3")]
     pub address: String,
+    /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
+    #[prost(int32, tag = "4")]
+    pub sqlite_code: i32,
 }
 
 /// The kind of an [`Error`]. The discriminants are part of the wire format.
@@ -49,8 +59,7 @@ pub enum FailureKind {
     DiskFull = 4,
     /// The node is still catching up: it has not yet applied all entries that it knows to be committed.
     NotReady = 5,
-    /// The operation is not possible in the current state, e.g. an attempt to skip a log entry that was already
-    /// applied.
+    /// The operation is not possible in the current state, e.g. a resync on the only voter.
     Conflict = 6,
     /// The request exceeds a size limit.
     TooLarge = 7,
@@ -79,6 +88,11 @@ pub enum FailureKind {
     TransactionAborted = 18,
     /// A statement or ROLLBACK arrived after its transaction had committed.
     TransactionCommitted = 19,
+    /// The write exceeded its execution timeout on the leader, and had no effect.
+    WriteTimeout = 20,
+    /// The leader discarded the write, because it was canceled, ran out of memory or disk space, or crashes the server.
+    /// The write had no effect.
+    WriteDiscarded = 21,
 }
 
 impl Error {
@@ -87,7 +101,7 @@ impl Error {
         Self {
             kind: kind.into(),
             message: message.into(),
-            address: String::new(),
+            ..Self::default()
         }
     }
 
@@ -107,6 +121,8 @@ impl Error {
             FailureKind::Rejected
             | FailureKind::Conflict
             | FailureKind::TooLarge
+            | FailureKind::WriteTimeout
+            | FailureKind::WriteDiscarded
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
@@ -142,6 +158,15 @@ impl fmt::Display for Error {
 impl std::error::Error for Error {}
 
 /// Creates an error with the default message for its kind.
+impl From<SqlError> for Error {
+    fn from(error: SqlError) -> Self {
+        Self {
+            sqlite_code: error.code,
+            ..Self::new(FailureKind::Rejected, error.message)
+        }
+    }
+}
+
 impl From<FailureKind> for Error {
     fn from(kind: FailureKind) -> Self {
         let message = match kind {
@@ -167,7 +192,8 @@ impl From<store::Error> for Error {
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
-            E::Unskippable { .. } | E::UnsafeSkip { .. } | E::EntryNotBlocked { .. } => FailureKind::Conflict,
+            E::WriteTimeout => FailureKind::WriteTimeout,
+            error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }

@@ -12,21 +12,29 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use command::request::{RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout};
+use command::entry::AbortTransaction;
+use command::error::{SQLITE_INTERRUPT, SqlError};
+use command::request::{
+    IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest,
+};
 use command::rows::RowEncoder;
-use command::sql;
 use sqlite::QueryOptions;
-use store::node::ReadRequest;
+use store::node::write_queue::WriteOptions;
+use store::node::{ABORTED_CODE, ReadRequest};
 
 use crate::counters::increment;
 use crate::error::{Error, FailureKind};
-use crate::operation::{Operation, OperationResponse, SqlRequest};
+use crate::operation::{ForwardedRequest, Operation, OperationResponse, SqlRequest};
 use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
 use crate::route::RouteError;
 use crate::{Backend, Caller, Served, Service, authorize};
 
 #[cfg(test)]
 mod tests;
+
+const LEADER_FAILED_MESSAGE: &str =
+    "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
+pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows whether the write was applied or discarded";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -35,7 +43,7 @@ pub fn reply_without_results(index: u64) -> WriteReply {
          do not retry the request; use a query to read the rows";
     WriteReply {
         index,
-        ..WriteReply::failed(text, crate::queue::REPLY_NOT_KEPT)
+        ..WriteReply::failed(text, crate::REPLY_NOT_KEPT)
     }
 }
 
@@ -46,12 +54,8 @@ impl Service {
     ///
     /// [`Error::outcome`] reports whether the statements may have taken effect.
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
-        authorize(caller, Permission::Execute)?;
-        check_request(caller, &sql)?;
-        let mut forwarded = Operation::Execute(sql).into();
-        self.run(caller, &mut forwarded, RowEncoder::default)
-            .await?
-            .try_map(into_reply)
+        let served = self.run_statements(caller, RequestKind::Execute, sql, RowEncoder::default);
+        served.await?.try_map(into_reply)
     }
 
     /// Runs read statements, and encodes their results with an encoder created by `encoder`. If this function fails,
@@ -62,32 +66,91 @@ impl Service {
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<ResponseBody>, Error> {
-        authorize(caller, Permission::Query)?;
-        check_request(caller, &sql)?;
-        check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
-        let mut forwarded = Operation::Query(sql).into();
-        self.run(caller, &mut forwarded, encoder).await?.try_map(into_body)
+        let served = self.run_statements(caller, RequestKind::Query, sql, encoder);
+        served.await?.try_map(into_body)
     }
 
-    /// Runs a mix of reads and writes. If all statements are reads, they bypass the log and the response is an
-    /// [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`]. Returns the same errors
-    /// as [`Self::execute`].
-    pub async fn request<E: ResultEncoder>(
+    /// Runs statements under the rules of `kind`. If all statements are reads and `kind` allows it, they bypass the log
+    /// and the response is an [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`].
+    /// Returns the same errors as [`Self::execute`].
+    pub(crate) async fn run_statements<E: ResultEncoder>(
         &self,
         caller: &Caller,
+        kind: RequestKind,
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<OperationResponse>, Error> {
-        authorize(caller, Permission::Request)?;
+        let (permission, operation): (_, fn(SqlRequest) -> Operation) = match kind {
+            RequestKind::Execute => (Permission::Execute, Operation::Execute),
+            RequestKind::Request => (Permission::Request, Operation::Request),
+            RequestKind::Query => (Permission::Query, Operation::Query),
+        };
+        authorize(caller, permission)?;
         check_request(caller, &sql)?;
-        let mut forwarded = Operation::Request(sql).into();
-        let served = self.run(caller, &mut forwarded, encoder).await?;
-        served.try_map(|response| match response {
-            OperationResponse::Reply(_) | OperationResponse::Body(_) => Ok(response),
-            OperationResponse::Transaction(_) => {
-                Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
+        if kind == RequestKind::Query {
+            check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
+            return self.run(caller, &mut operation(sql).into(), encoder).await;
+        }
+        let client_id = caller.client_id();
+        self.route_write(caller, operation(SqlRequest { client_id, ..sql }), encoder)
+            .await
+    }
+
+    /// Runs a request that may write. Reports a timeout as the result of the statements, as rqlite does, and tries to
+    /// resolve an unknown outcome.
+    async fn route_write<E: ResultEncoder>(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<OperationResponse>, Error> {
+        let started_at = tokio::time::Instant::now();
+        let mut forwarded = ForwardedRequest::from(operation);
+        let served = self.run(caller, &mut forwarded, encoder).await;
+        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation)
+        else {
+            return served;
+        };
+        let timeout = caller.timeout.saturating_sub(started_at.elapsed());
+        // A client's own key stays unresolved, so that the client can still retry the write.
+        let key = sql
+            .key
+            .clone()
+            .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
+        let reply = match (error.kind(), key) {
+            (FailureKind::WriteTimeout, _) => make_timeout_reply(&sql, error),
+            (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
+                let caller = Caller {
+                    timeout,
+                    ..caller.clone()
+                };
+                match Box::pin(self.resolve_write(&caller, key)).await {
+                    Ok(Some(reply)) => reply,
+                    Ok(None) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
+                    Err(_) => return served,
+                }
             }
+            _ => return served,
+        };
+        Ok(Served {
+            response: OperationResponse::Reply(reply),
+            served_by: None,
         })
+    }
+
+    /// Determines the outcome of the write with `key` without running the write. Returns its reply, or `None` if it had
+    /// no effect and never will.
+    pub(crate) async fn resolve_write(
+        &self,
+        caller: &Caller,
+        key: IdempotencyKey,
+    ) -> Result<Option<WriteReply>, Error> {
+        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
+        let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
+        if is_reply_not_kept(&reply) {
+            return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));
+        }
+        Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
     /// Runs the statements of `operation` on this node.
@@ -119,26 +182,29 @@ impl Service {
         kind: RequestKind,
     ) -> Result<OperationResponse, RouteError> {
         self.check_not_restoring()?;
-        let prepared = backend.node.prepare_write(WriteRequest {
-            steps_max: match sql.db_timeout_us {
-                0 => 0,
-                us => steps_for_timeout(Duration::from_micros(us)),
-            },
+        let options = WriteOptions {
+            execution_time_max: sql.execution_time_max(&backend.node),
+            client_id: sql.client_id,
+            client: caller.client,
+        };
+        let write = WriteRequest {
             key: sql.key.take(),
             application_tables: sql.application_tables,
+            session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
-        });
-        match backend.node.write_prepared(&prepared, caller.timeout).await {
+        };
+        let (result, submitted) = backend.node.write_with(write, options, caller.timeout).await;
+        match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
                 let time = Duration::from_nanos(ns);
                 if self.is_slow(time) {
-                    self.log_slow_in_background(backend, prepared.into_write().statements, time, caller);
+                    self.log_slow_in_background(backend, submitted.into_write().statements, time, caller);
                 }
                 Ok(OperationResponse::Reply(reply))
             }
             Err(error) => {
-                let write = prepared.into_write();
+                let write = submitted.into_write();
                 (sql.statements, sql.key) = (write.statements, write.key);
                 Err(error.into())
             }
@@ -162,6 +228,7 @@ impl Service {
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 application_tables: sql.application_tables,
+                session: sql.session.unwrap_or_default(),
             },
             statements: mem::take(&mut sql.statements),
             index: confirmed.index,
@@ -201,6 +268,28 @@ impl Service {
         if sql.atomic {
             increment(transactions);
         }
+    }
+}
+
+/// Returns whether `reply` reports that [`Service::resolve_write`] has prevented the write from taking effect.
+pub(crate) fn is_aborted(reply: &WriteReply) -> bool {
+    reply.error.as_ref().is_some_and(|error| error.code == ABORTED_CODE)
+}
+
+/// Returns the reply for a write that timed out. The whole request was discarded, so every statement reports `error`.
+/// An atomic request stops at its first error.
+fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
+    let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
+    let count = if sql.atomic { 1 } else { statements.count().max(1) };
+    WriteReply {
+        outcomes: vec![
+            StatementResult::new(OutcomeKind::Error(SqlError::with_code(
+                SQLITE_INTERRUPT,
+                error.to_string()
+            )));
+            count
+        ],
+        ..WriteReply::default()
     }
 }
 
@@ -289,7 +378,7 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
 
 /// Rejects a request if one of its SQL strings begins with a disallowed PRAGMA. Also rejects a request for access to
 /// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
-fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
+pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
     check_pragmas(&sql.statements)?;
     match sql.application_tables {
         true => authorize(caller, Permission::Run),
@@ -298,19 +387,17 @@ fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {
-    let mut words = sql::tokenize(sql);
-    if !words.accept("pragma") {
-        return false;
-    }
-    let Some(mut name) = words.next() else {
-        return false;
-    };
-    let mut next_token = words.next();
-    if next_token == Some(".") {
-        name = words.next().unwrap_or_default();
-        next_token = words.next();
-    }
-    let name = sql::unquoted(name).to_ascii_lowercase();
-    let is_set = matches!(next_token, Some("=" | "("));
-    name.starts_with(FORBIDDEN_PRAGMA_PREFIX) || is_set && READ_ONLY_PRAGMAS.contains(&name.as_str())
+    sql::Pragma::parse(sql).is_some_and(|pragma| {
+        pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
+            || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
+    })
+}
+
+/// Returns whether the request's key is marked as used, but its reply is gone. Aborting a key also marks it as used, so
+/// this does not prove that the write was applied once [`Service::resolve_write`] has been called.
+pub(crate) fn is_reply_not_kept(reply: &WriteReply) -> bool {
+    reply
+        .error
+        .as_ref()
+        .is_some_and(|failure| failure.code == "reply_not_kept")
 }

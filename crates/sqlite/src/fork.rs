@@ -28,7 +28,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use command::request::{RequestKind, SessionCounters, Statement, StatementResult};
+use command::request::{RequestKind, SessionCounters, Statement, StatementDescription, StatementResult};
 use command::rows::CellRef;
 use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
@@ -43,13 +43,17 @@ use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
 use crate::limits::{self, MemoryScope};
 use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
+use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
 use crate::system_tables;
+use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::{EnabledSettings, Setting};
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
-use crate::write::transaction::{self, TimedStatement, TransactionRun, TransactionStepOutcome};
-use crate::write::writer::{self, Interrupt};
+use crate::write::interrupt::Interrupt;
+use crate::write::transaction::{self, TimedStatement, TransactionRun};
+use crate::write::writer;
 
+mod dry_run;
 #[cfg(test)]
 mod tests;
 
@@ -59,10 +63,6 @@ const CACHED_STATEMENTS_MAX: usize = 64;
 /// connection caches the same pages.
 const SNAPSHOT_CACHE_PAGES: &str = "16";
 
-/// Error message for a transaction that exceeds [`ForkLimits::wal_bytes_max`].
-const TRANSACTION_TOO_LARGE_MESSAGE: &str =
-    "the transaction exceeded its size limit; split the work into smaller steps and commit each step separately";
-
 /// Query for the applied index and for the two values from which [`system_tables::content_id`] is computed.
 const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
 const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
@@ -71,25 +71,6 @@ const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_database_header>
 const SCHEMA_VERSION_OFFSET: usize = 40;
-
-/// Limits on forks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForkLimits {
-    /// Maximum number of concurrently open forks.
-    pub open_max: usize,
-    /// Maximum size of a fork's private WAL, which receives the writes that overflow its page cache. The first MiB is
-    /// kept in memory and the rest in a temporary file.
-    pub wal_bytes_max: u64,
-}
-
-impl Default for ForkLimits {
-    fn default() -> Self {
-        Self {
-            open_max: 256,
-            wal_bytes_max: 1 << 30,
-        }
-    }
-}
 
 /// Options for opening a fork.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,23 +82,13 @@ pub struct ForkOptions {
     pub foreign_keys: bool,
     /// The client session's values of `last_insert_rowid()`, `changes()` and `total_changes()` at BEGIN.
     pub counters: SessionCounters,
-    /// Maximum number of VM steps for all writes combined. 0 selects the default.
-    pub steps_max: u64,
-}
-
-/// Limits on one statement in a fork.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ForkStatementLimits {
-    /// Maximum number of VM steps. 0 selects the default for a query, and the transaction's remaining budget for a
-    /// write.
-    pub steps_max: u64,
 }
 
 /// Opens forks of the current database and pools their connections.
 pub struct ForkPool {
     readers: Arc<ReaderPool>,
     database: DatabaseOptions,
-    limits: ForkLimits,
+    open_max: usize,
     state: Arc<Mutex<PoolState>>,
 }
 
@@ -132,18 +103,16 @@ struct PoolState {
     open: usize,
     /// The snapshots of open forks, which [`ForkPool::abort_before`] searches.
     snapshots: Vec<Weak<ForkSnapshot>>,
-    /// Incremented by [`ForkPool::invalidate_connections`]. A connection that was opened before the latest increment is
-    /// not reused.
-    epoch: u64,
 }
 
 impl ForkPool {
-    /// Creates an empty pool. Each fork is opened on the database generation that `readers` is using at that time.
-    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, limits: ForkLimits) -> Self {
+    /// Creates an empty pool for up to `open_max` forks.
+    /// Each fork is opened on the database generation that `readers` is using at that time.
+    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, open_max: usize) -> Self {
         Self {
             readers,
             database,
-            limits,
+            open_max,
             state: Arc::default(),
         }
     }
@@ -155,7 +124,7 @@ impl ForkPool {
     /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
     /// mean that the database could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
-        let slot = ForkSlot::acquire(&self.state, &self.limits)?;
+        let slot = ForkSlot::acquire(&self.state, self.open_max)?;
         let idle = self.take_idle();
         disk::clear_failure();
         // Each connection parses the whole schema, so opening a connection counts against the node's memory limit for
@@ -164,11 +133,11 @@ impl ForkPool {
         let connection = idle.map_or_else(|| self.open_connection(), Ok);
         let mut connection = connection.map_err(limits::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
-        let interrupt = connection.context.budget.interrupt.clone();
+        let interrupt = connection.context.interrupt.clone();
         let (snapshot, schema_version) =
             ForkSnapshot::take(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
-        let begin_result = connection.begin_transaction(&snapshot, schema_version, options, &self.limits);
+        let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
         begin_result.map_err(limits::busy_if_out_of_memory)?;
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
         // whether the memory limit was hit.
@@ -186,7 +155,7 @@ impl ForkPool {
         drop(state);
         Ok(Fork {
             connection: Some(connection),
-            run: TransactionRun::new(options.counters, options.steps_max, options.is_read_only),
+            run: TransactionRun::new(options.counters, options.is_read_only),
             limits: self.database.limits,
             snapshot,
             has_ended: false,
@@ -202,14 +171,6 @@ impl ForkPool {
             .filter_map(Weak::upgrade)
             .filter(|snapshot| snapshot.applied_index < index && !snapshot.is_aborted());
         outdated.map(|snapshot| snapshot.abort()).count()
-    }
-
-    /// Invalidates all pooled connections. Call this after ANALYZE, because the connections would otherwise keep
-    /// planning queries with the old statistics.
-    pub fn invalidate_connections(&self) {
-        // The apply thread calls this method and must not be delayed, so the stale connections are closed later, when
-        // the next fork is opened.
-        self.state.lock().epoch += 1;
     }
 
     /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Call
@@ -232,36 +193,35 @@ impl ForkPool {
     }
 
     /// Takes an idle connection that was opened on the current database generation with the currently enabled
-    /// extensions, and that has not been invalidated. Closes any stale connections that it finds first.
+    /// extensions. Closes any stale connections that it finds first.
     fn take_idle(&self) -> Option<ForkConnection> {
         let generation = self.readers.generation().number();
         let revision = self.database.extensions.revision();
         loop {
-            let (idle, epoch) = {
+            let idle = {
                 let mut state = self.state.lock();
                 let idle = state.idle.pop()?;
                 state.idle_min = state.idle_min.min(state.idle.len());
-                (idle, state.epoch)
+                idle
             };
-            if idle.generation.number() == generation && idle.extensions_revision == revision && idle.epoch == epoch {
+            if idle.generation.number() == generation && idle.extensions_revision == revision {
                 return Some(idle);
             }
         }
     }
 
     fn open_connection(&self) -> Result<ForkConnection, Error> {
-        let epoch = self.state.lock().epoch;
-        ForkConnection::open(self.readers.generation(), &self.database, epoch)
+        ForkConnection::open(self.readers.generation(), &self.database)
     }
 }
 
-/// One of the [`ForkLimits::open_max`] slots for an open fork. Released on drop.
+/// One of the pool's slots for an open fork. Released on drop.
 struct ForkSlot(Arc<Mutex<PoolState>>);
 
 impl ForkSlot {
-    fn acquire(pool: &Arc<Mutex<PoolState>>, limits: &ForkLimits) -> Result<Self, Error> {
+    fn acquire(pool: &Arc<Mutex<PoolState>>, open_max: usize) -> Result<Self, Error> {
         let mut state = pool.lock();
-        if state.open >= limits.open_max {
+        if state.open >= open_max {
             return Err(Error::Busy);
         }
         state.open += 1;
@@ -270,13 +230,7 @@ impl ForkSlot {
     }
 
     fn return_connection(&self, connection: ForkConnection) {
-        let mut state = self.0.lock();
-        if state.epoch == connection.epoch {
-            state.idle.push(connection);
-        } else {
-            drop(state);
-            drop(connection);
-        }
+        self.0.lock().idle.push(connection);
     }
 }
 
@@ -294,17 +248,16 @@ struct ForkConnection {
     /// The read connection on which the next snapshot is taken, or `None` while a [`ForkSnapshot`] owns that
     /// connection.
     reader: Option<CachedConnection>,
-    /// The schema version that the connection has cached, or `None` if a transaction may have changed the schema.
+    /// The version of the schema and the statistics that the connection has cached, or `None` if a transaction may have
+    /// changed them.
     schema_version: Option<[u8; 4]>,
     generation: Generation,
     /// Revision of the extensions that the connection has loaded.
     extensions_revision: u64,
-    /// The value of [`PoolState::epoch`] when the connection was opened.
-    epoch: u64,
 }
 
 impl ForkConnection {
-    fn open(generation: Generation, options: &DatabaseOptions, epoch: u64) -> Result<Self, Error> {
+    fn open(generation: Generation, options: &DatabaseOptions) -> Result<Self, Error> {
         let revision = options.extensions.revision();
         let path = generation.database();
         let reader = open_snapshot_reader(&path)?;
@@ -314,14 +267,11 @@ impl ForkConnection {
         let (snapshot, _) = ForkSnapshot::take(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
-        context
-            .budget
-            .set_large_value_limit(snapshot.page_bytes as u64, options.limits.large_value_bytes_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
         writer::install_callbacks(&mut connection, &context)?;
-        fork_vfs::attach_snapshot(&connection, None, 0);
+        fork_vfs::attach_snapshot(&connection, None);
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
@@ -329,7 +279,6 @@ impl ForkConnection {
             schema_version: None,
             generation,
             extensions_revision: revision,
-            epoch,
         })
     }
 
@@ -346,10 +295,9 @@ impl ForkConnection {
         snapshot: &Arc<ForkSnapshot>,
         schema_version: [u8; 4],
         options: &ForkOptions,
-        limits: &ForkLimits,
     ) -> Result<(), Error> {
         let connection = self.cached_connection.connection();
-        fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)), limits.wal_bytes_max);
+        fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)));
         let engine = self.engine();
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
         engine.run_internal("BEGIN")?;
@@ -368,7 +316,7 @@ impl ForkConnection {
         }
         let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
         self.reader = snapshot.end();
-        fork_vfs::attach_snapshot(self.cached_connection.connection(), None, 0);
+        fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
         is_rolled_back && self.reader.is_some()
     }
 }
@@ -480,15 +428,11 @@ impl ForkSnapshot {
             let at = offset + filled as u64;
             let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
             let mut copied = 0;
-            // The memory that this internal query allocates must not count toward the large-value limit of the client
-            // statement that needs the page.
-            let read = limits::without_value_tracking(|| {
-                system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
-                    if let [CellRef::Blob(page)] = row {
-                        copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
-                        buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
-                    }
-                })
+            let read = system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
+                if let [CellRef::Blob(page)] = row {
+                    copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
+                    buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
+                }
             });
             let message = match read {
                 Ok(()) if copied > 0 => {
@@ -574,7 +518,6 @@ impl Fork {
         kind: RequestKind,
         clock_us: i64,
         seed: u64,
-        limits: ForkStatementLimits,
     ) -> Result<ForkStatementResult, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
@@ -589,37 +532,56 @@ impl Fork {
             kind,
             clock_us,
             seed,
-            steps_max: limits.steps_max,
         };
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
-        let outcome = self.classify_outcome(connection, outcome);
+        let outcome = self.classify_outcome(outcome);
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         self.has_ended = outcome.as_ref().map_or(true, |result| result.ended_transaction);
         outcome
     }
 
+    /// Describes the first statement of `text` against the fork's schema. Returns `None` for a PRAGMA, which does not
+    /// depend on the schema and must not be prepared here, because preparing a PRAGMA can already carry it out.
+    pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
+        let verb = sql::tokenize(text).find(|word| !sql::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
+        let connection = self
+            .connection
+            .as_ref()
+            .filter(|_| !verb.eq_ignore_ascii_case("PRAGMA"))?;
+        let memory_scope = MemoryScope::for_read();
+        let described = match connection.engine().prepare(text) {
+            Ok((statement, ..)) => Ok(statement.map_or_else(StatementDescription::default, |mut statement| {
+                let is_readonly = statement.is_readonly() || statement.is_explain();
+                StatementDescription {
+                    is_readonly,
+                    ..describe_prepared(&mut statement)
+                }
+            })),
+            // Quorlite carries out libSQL's ALTER COLUMN itself, because SQLite cannot parse it.
+            Err(_) if AlterColumn::parse(text).is_some() => Ok(StatementDescription::default()),
+            Err(error) => Err(connection
+                .context
+                .take_denial_reason()
+                .map_or(error, |reason| SqlError::with_code(ffi::SQLITE_AUTH, reason))),
+        };
+        let described = described.map_err(|error| {
+            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+        });
+        connection.cached_connection.reserve_retained_memory(&memory_scope);
+        Some(described)
+    }
+
     /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an
     /// exceeded limit. The result code cannot distinguish these cases, because SQLite may return any code after an
     /// abort or an exceeded limit.
-    fn classify_outcome(
-        &self,
-        connection: &ForkConnection,
-        outcome: Result<TransactionStepOutcome, Error>,
-    ) -> Result<ForkStatementResult, ForkError> {
+    fn classify_outcome<T>(&self, outcome: Result<T, Error>) -> Result<T, ForkError> {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
         }
         if let Some(message) = limits::take_memory_error() {
             return Err(ForkError::LimitExceeded(message));
         }
-        if fork_vfs::is_wal_full(connection.cached_connection.connection()) {
-            return Err(ForkError::LimitExceeded(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
-        }
-        let outcome = outcome.map_err(ForkError::Node)?;
-        match outcome.exceeded_limit {
-            Some(limit) => Err(ForkError::LimitExceeded(limit.to_owned())),
-            None => Ok(outcome.client_result),
-        }
+        outcome.map_err(ForkError::Node)
     }
 
     /// Checks that no deferred foreign key violation would prevent a commit.
@@ -682,8 +644,6 @@ impl ForkHandle {
 pub struct ForkStatementResult {
     /// The result that the client receives.
     pub result: StatementResult,
-    /// SQLite's extended result code if the statement failed.
-    pub error_code: Option<i32>,
     /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
     /// and compares its own result with this hash.
     pub digest: [u8; 16],

@@ -35,7 +35,9 @@ pub struct Config {
     pub extensions: Vec<sqlite::LocalExtension>,
     /// Resource limits for statements. They must be the same on every node.
     pub limits: sqlite::SqlLimits,
-    /// Maximum `db_timeout` of a write that this node proposes. Longer timeouts are clamped.
+    /// Maximum execution time of a write that does not set its own timeout. Zero means unlimited.
+    pub write_timeout: Duration,
+    /// Upper bound for the execution time of every write, including schema changes. Zero means unlimited.
     pub write_timeout_max: Duration,
     /// Retention time for idempotency keys, applied to writes that this node proposes. Zero means one day.
     pub key_age_max: Duration,
@@ -87,6 +89,8 @@ pub struct Config {
     pub recovery: Option<Vec<RecoveryMember>>,
     /// Options for the Raft log.
     pub log: log::LogOptions,
+    /// The SQLite version that this node reports to its peers. Tests override it to simulate an upgrade.
+    pub sqlite_version: String,
 }
 
 impl Config {
@@ -106,7 +110,8 @@ impl Config {
             foreign_keys: false,
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
-            write_timeout_max: Duration::from_secs(60),
+            write_timeout: Duration::from_secs(60),
+            write_timeout_max: Duration::ZERO,
             key_age_max: Duration::ZERO,
             key_bytes_max: 0,
             readers_max: 256,
@@ -130,6 +135,7 @@ impl Config {
             reap_timeouts: ReapTimeouts::default(),
             recovery: None,
             log: log::LogOptions::default(),
+            sqlite_version: sqlite::version().to_owned(),
         }
     }
 }
@@ -142,12 +148,10 @@ pub struct TransactionLimits {
     /// Whether interactive transactions take the write lock, which lets only one transaction write at a time. Disabling
     /// the lock makes conflicts at COMMIT more frequent, but does not affect correctness.
     pub uses_write_lock: bool,
-    /// How long the holder of the write lock may be idle while another transaction is waiting for the lock.
+    /// How long the holder of the write lock may be idle while another writer is waiting for the lock.
     pub write_lock_idle_max: Duration,
-    /// How long a transaction may hold the write lock while another transaction is waiting for it.
+    /// How long a transaction may hold the write lock while another writer is waiting for it.
     pub write_lock_hold_max: Duration,
-    /// Maximum time that a write outside an interactive transaction waits for the write lock to be released.
-    pub write_wait_max: Duration,
 }
 
 impl Default for TransactionLimits {
@@ -157,7 +161,6 @@ impl Default for TransactionLimits {
             uses_write_lock: true,
             write_lock_idle_max: Duration::from_secs(5),
             write_lock_hold_max: Duration::from_secs(30),
-            write_wait_max: Duration::from_secs(1),
         }
     }
 }

@@ -89,16 +89,16 @@ async fn failure_kind_determines_status_body_and_retry_after() {
 
 #[tokio::test]
 async fn operation_errors_are_one_line_of_text() {
-    let request = make_request("/quorlite/skip?index=4&redirect");
-    let unskippable = Error::new(FailureKind::Conflict, "entry 4 has been applied".to_owned());
+    let request = make_request("/quorlite/verify?timeout=4s&redirect");
+    let conflict = Error::new(FailureKind::Conflict, "already running".to_owned());
     assert_eq!(
-        status_body_and_retry_after(&operation_error(&request, "skip: ", &unskippable)),
-        (409, "entry 4 has been applied\n".to_owned(), 0)
+        status_body_and_retry_after(&operation_error(&request, "verify: ", &conflict)),
+        (409, "already running\n".to_owned(), 0)
     );
     let rejected = Error::new(FailureKind::Rejected, "no".to_owned());
     assert_eq!(
-        status_body_and_retry_after(&operation_error(&request, "skip: ", &rejected)),
-        (500, "skip: no\n".to_owned(), 0)
+        status_body_and_retry_after(&operation_error(&request, "verify: ", &rejected)),
+        (500, "verify: no\n".to_owned(), 0)
     );
     let redirected = operation_error(
         &request,
@@ -111,6 +111,6 @@ async fn operation_errors_are_one_line_of_text() {
     assert_eq!(redirected.status.as_u16(), 301);
     assert_eq!(
         redirected.location.as_deref(),
-        Some("http://there:4001/quorlite/skip?index=4&redirect")
+        Some("http://there:4001/quorlite/verify?timeout=4s&redirect")
     );
 }

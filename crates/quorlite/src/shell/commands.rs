@@ -12,11 +12,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::statement::{self, StatementBatch, query_rows};
 use crate::shell::{CONSISTENCY_LEVELS, InputSource, Session, doctor, import, transfer};
-use crate::sql;
+use crate::syntax;
 
 /// A dot command.
 pub struct DotCommand {
@@ -69,6 +70,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".stepdown", arguments: "[NODEID]", help: "Transfer leadership, optionally to NODEID", run: transfer_leadership },
     DotCommand { name: ".sysdump", arguments: "FILE", help: "Write diagnostics from all nodes to FILE", run: write_sysdump },
     DotCommand { name: ".tables", arguments: "[PATTERN]", help: "List all tables, or the tables that match the LIKE pattern PATTERN (e.g. pet%)", run: list_tables },
+    DotCommand { name: ".timeout", arguments: "[DURATION]", help: "Show or set the execution time limit, e.g. 10m; 0 selects the default", run: configure_timeout },
     DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
     DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
 ];
@@ -128,7 +130,7 @@ pub fn unknown_command_error(line: &str) -> ClientError {
     if let Some(hint) = other_shell_command_hint(line) {
         return ClientError::Usage(format!("unknown command {word}: {hint}"));
     }
-    let nearest = sql::closest_match(word, COMMANDS.iter().map(|command| command.name));
+    let nearest = syntax::closest_match(word, COMMANDS.iter().map(|command| command.name));
     let hint = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
     ClientError::Usage(format!("unknown command {word}: {hint}"))
 }
@@ -417,7 +419,7 @@ fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError>
     let pattern = if argument.is_empty() { "%" } else { argument };
     let query = format!(
         "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY name",
-        sql::quote_literal(pattern)
+        syntax::quote_literal(pattern)
     );
     statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
 }
@@ -430,7 +432,7 @@ fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError>
     if argument.is_empty() {
         return print_schema_definitions(session, "sql IS NOT NULL");
     }
-    let table = sql::quote_literal(argument);
+    let table = syntax::quote_literal(argument);
     print_schema_definitions(
         session,
         &format!("sql IS NOT NULL AND tbl_name = {table} COLLATE NOCASE"),
@@ -466,8 +468,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
     } else {
         argument.to_owned()
     };
-    let (statements, _) = sql::split_statements(&query);
-    let query = statements.last().copied().unwrap_or_default();
+    let query = sql::split_statements(&query).last().unwrap_or_default();
     let steps = query_rows(
         &session.client,
         &format!("EXPLAIN QUERY PLAN {}", require_argument(query, "a query")?),
@@ -523,7 +524,7 @@ fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError>
     }
     let query = session.last_sql.clone();
     require_argument(&query, "a query to watch: run the query first, and then enter .watch")?;
-    if !sql::looks_like_query(&query) {
+    if !syntax::looks_like_query(&query) {
         return Err(ClientError::Usage(
             ".watch can repeat only queries, and the last statement was not a query".to_owned(),
         ));
@@ -706,6 +707,15 @@ fn configure_output(session: &mut Session, argument: &str) -> Result<(), ClientE
         return session.redirect_output(None);
     }
     session.redirect_output(Some(&parse_path(argument, "a file")?))
+}
+
+fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    if argument.is_empty() {
+        return session.print(&format!("{}s", session.settings.timeout.as_secs_f64()));
+    }
+    let invalid = || ClientError::Usage(format!("invalid duration '{argument}'. Use a value such as 90s or 10m"));
+    session.settings.timeout = parse_duration(argument).ok_or_else(invalid)?;
+    Ok(())
 }
 
 fn configure_timer(session: &mut Session, argument: &str) -> Result<(), ClientError> {

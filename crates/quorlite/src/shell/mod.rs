@@ -21,6 +21,7 @@ use std::io::{self, BufWriter, IsTerminal as _, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::rc::Rc;
+use std::time::Duration;
 
 use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
@@ -35,7 +36,7 @@ use crate::shell::input::SchemaCache;
 use crate::shell::script::{LineReader, Location};
 use crate::shell::statement::{RequestOutcome, StatementBatch};
 use crate::shell::transaction::ShellTransaction;
-use crate::{Error, sql};
+use crate::{Error, syntax};
 
 #[cfg(test)]
 mod tests;
@@ -106,6 +107,8 @@ fn run_session(name: ProgramName, source: InputSource, options: Options) -> Resu
     }
     let mut session = Session::new(client, name, options.mode, is_interactive, source);
     session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
+    session.has_http_timeout = options.has_http_timeout;
+    session.is_single_command = options.statements.len() == 1;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
         match is_interactive {
@@ -190,7 +193,7 @@ pub const SHELL_FLAGS: &[CliFlag] = &[
         "http-timeout",
         Some('t'),
         Some("DURATION"),
-        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s)",
+        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s; none for a write)",
     ),
     flag(
         "execute",
@@ -221,6 +224,7 @@ struct Options {
     is_version: bool,
     /// Whether a script continues after an error (`--continue-on-error`).
     continues_on_error: bool,
+    has_http_timeout: bool,
     endpoints: Endpoints,
     client: client::ClientSettings,
     /// The output mode, if a flag sets one.
@@ -243,6 +247,7 @@ impl Options {
             is_help: arguments.is_set("help"),
             is_version: arguments.is_set("version"),
             continues_on_error: arguments.is_set("continue-on-error"),
+            has_http_timeout: arguments.value("http-timeout").is_some(),
             endpoints: parse_endpoints(&arguments, rqlite_host)?,
             client: parse_client_settings(&arguments)?,
             mode: parse_mode(&arguments)?,
@@ -257,6 +262,7 @@ fn usage_text() -> String {
     format!(
         "usage: quorlite [options]              run SQL and dot commands in a shell\n       \
          quorlite bench --help           generate load and report throughput and latency\n       \
+         quorlite migrate --help         apply schema migrations\n       \
          quorlite proxy --help           forward requests to the cluster with automatic failover\n       \
          quorlite rolling-restart --help restart all nodes, one at a time, without downtime\n       \
          quorlite run --help             run a SQLite application with automatic failover (experimental)\n       \
@@ -294,6 +300,8 @@ pub struct ShellSettings {
     pub consistency: &'static str,
     /// Whether to show how long statements take.
     pub timer: bool,
+    /// The limit on the execution time of a request; zero selects the server's default.
+    pub timeout: Duration,
     /// Whether to show the rowid of the last inserted row after each write.
     pub changes: bool,
     /// Whether to show BLOBs as arrays of numbers.
@@ -336,6 +344,10 @@ pub struct Session {
     pub schema: Rc<SchemaCache>,
     /// State of the current transaction.
     pub transaction: ShellTransaction,
+    /// Whether the whole input is a single `-e` argument.
+    is_single_command: bool,
+    /// Whether the user set `--http-timeout`. Otherwise, the shell waits for as long as the server lets a write run.
+    has_http_timeout: bool,
     /// Whether `.read` is running a file.
     pub is_reading_file: bool,
     /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
@@ -382,13 +394,16 @@ impl Session {
                 mode: mode.unwrap_or(default_mode),
                 consistency: "weak",
                 timer: false,
+                timeout: Duration::ZERO,
                 changes: false,
                 blobarray: false,
                 forcewrites: false,
             },
             is_interactive,
             source,
-            transaction: ShellTransaction::default(),
+            transaction: ShellTransaction::new(),
+            is_single_command: false,
+            has_http_timeout: false,
             is_reading_file: false,
             is_read_only_user: false,
             last_sql: String::new(),
@@ -456,10 +471,14 @@ impl Session {
     /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
     /// instead.
     pub fn send_batch(&mut self, batch: &StatementBatch<'_>) -> Result<RequestOutcome, ClientError> {
-        if batch.texts.iter().any(|text| sql::changes_schema(text)) {
+        if batch.texts.iter().any(|text| syntax::changes_schema(text)) {
             self.schema.invalidate();
         }
-        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| sql::looks_like_query(text));
+        let is_read = !self.settings.forcewrites
+            && batch
+                .texts
+                .iter()
+                .all(|text| syntax::looks_like_query(text) || syntax::is_control(text));
         let path = match self.settings.forcewrites {
             true => "db/execute",
             false if is_read && self.is_read_only_user => "db/query",
@@ -594,8 +613,8 @@ impl Session {
             .map_err(ClientError::Output)
     }
 
-    /// Prints `error` and increments the session's error count. If a script's transaction is being buffered, also marks
-    /// that transaction as failed, so that it cannot commit. A broken output pipe is not reported as an error, but it
+    /// Prints `error` and increments the session's error count. If a script's transaction is in progress, also
+    /// fails that transaction, so that it cannot commit. A broken output pipe is not reported as an error, but it
     /// ends a non-interactive session.
     pub fn report_error(&mut self, error: &ClientError) {
         if let ClientError::Output(io_error) = error
@@ -606,7 +625,7 @@ impl Session {
             return;
         }
         self.error_count += 1;
-        self.transaction.mark_failed(&error.to_string());
+        transaction::fail_script_transaction(self, &error.to_string());
         let prefix = if self.is_interactive {
             colorize("ERR!", RED)
         } else {

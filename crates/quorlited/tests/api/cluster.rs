@@ -1,10 +1,15 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
+use std::time::{Duration, Instant};
+
 use hyper::Method;
-use serde_json::Value;
 use tokio_rustls::TlsConnector;
 
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+
+/// Flags for tests that need the first node to remain the leader. With the default timeout, a busy machine can delay
+/// heartbeats for long enough to cause an election.
+pub const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=2s", "-raft-commit-timeout=100ms"];
 
 pub struct TestCluster {
     temp_dirs: Vec<tempfile::TempDir>,
@@ -78,11 +83,11 @@ async fn wait_for_leader_id(server: &TestServer) -> String {
 
 #[tokio::test]
 async fn all_nodes_return_the_same_responses() {
-    assert_same_responses(&TestCluster::form().await, "http").await;
+    assert_same_responses(&TestCluster::form_with(&STABLE_LEADER_FLAGS).await, "http").await;
 }
 
 /// Runs writes and reads through different nodes, and asserts that the responses do not depend on which node receives
-/// the request. `scheme` is the URL scheme that redirects must use.
+/// the request. `scheme` is the URL scheme that redirects must use. The first node must remain the leader.
 pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
     let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
@@ -134,10 +139,20 @@ pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
 
 /// Waits until all nodes report the same applied index and content hash.
 pub async fn assert_same_content(nodes: &[TestServer]) {
-    let expected = nodes[0].get("/quorlite/hash").await.json();
-    for node in nodes {
-        node.wait_for("/quorlite/hash", |response| response.json() == expected)
-            .await;
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(Duration::from_millis(10));
+    // Query every node in each round, because any of them may be behind, and an election appends another entry.
+    loop {
+        let mut hashes = Vec::new();
+        for node in nodes {
+            let response = node.get("/quorlite/hash").await;
+            hashes.push((response.status, response.body));
+        }
+        if hashes.iter().all(|hash| hash.0 == 200 && hash.1 == hashes[0].1) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{hashes:?}\n{}", nodes[0].log());
+        ticker.tick().await;
     }
 }
 
@@ -156,13 +171,15 @@ async fn leadership_is_transferred_on_request_and_on_sigterm() {
         })
         .await;
     }
-    let third = cluster.nodes.remove(2);
-    third.stop().await;
-    let leader: Value = cluster.nodes[0]
-        .wait_for("/leader", |response| response.status == 200)
-        .await
-        .json();
-    assert_ne!(leader["id"], "n3");
+    let mut third = cluster.nodes.remove(2);
+    third.send_signal("TERM");
+    assert!(third.wait_for_exit().await.success(), "{}", third.log());
+    assert!(third.log().contains("transferred leadership"), "{}", third.log());
+    cluster.nodes[0]
+        .wait_for("/leader", |response| {
+            response.status == 200 && response.json()["id"] != "n3"
+        })
+        .await;
     let response = cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE after_it (a)"]"#)
         .await;
@@ -224,7 +241,7 @@ async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
 
 #[tokio::test]
 async fn removed_node_explains_how_to_rejoin() {
-    let mut cluster = TestCluster::form().await;
+    let mut cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");
     third.wait_for_exit().await;
@@ -293,7 +310,13 @@ async fn read_replica_serves_reads_and_does_not_vote() {
         .await;
     assert_eq!(read.header("x-rqlite-served-by"), Some(replica.http.as_str()));
     assert!(read.body.ends_with(r#""values":[[1]]}]}"#), "{}", read.body);
-    let nodes = cluster.nodes[1].get("/nodes?ver=2&nonvoters").await.json();
+    // The replica may have joined before this follower received the new membership.
+    let nodes = cluster.nodes[1]
+        .wait_for("/nodes?ver=2&nonvoters", |response| {
+            response.body.contains(r#""id":"r1""#)
+        })
+        .await
+        .json();
     let listed: Vec<(&str, bool)> = nodes["nodes"]
         .as_array()
         .unwrap()
@@ -345,6 +368,8 @@ async fn existing_single_node_logs_that_it_will_not_bootstrap() {
 async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
     let (_temp_dir, dir) = temp_data_dir();
     let unreachable = Addresses::free();
+    // A listener that never responds keeps the node joining for several seconds, or until the listener is closed.
+    let unresponsive = std::net::TcpListener::bind(unreachable.raft.as_str()).unwrap();
     let args = [
         "-join",
         unreachable.raft.as_str(),
@@ -357,73 +382,8 @@ async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
     server
         .wait_for("/readyz?noleader", |response| response.status == 200)
         .await;
+    drop(unresponsive);
     assert_eq!(server.wait_for_exit().await.code(), Some(1));
-}
-
-/// A write that runs for hours before it reaches the limit on SQLite virtual machine steps, because its steps are slow.
-const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
-                       SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
-
-/// Returns whether a `/status?key=store.raft` response shows that the node has spent at least a second applying the
-/// current entry.
-fn is_applying_slowly(response: &crate::server::TestResponse) -> bool {
-    let raft = response.json();
-    let since = raft["apply_duration"].as_str().unwrap_or_default();
-    // A duration below one second, such as "900ms", fails to parse here, so the function returns false for it.
-    since
-        .trim_end_matches('s')
-        .parse::<f64>()
-        .is_ok_and(|seconds| seconds >= 1.0)
-}
-
-#[tokio::test]
-async fn long_running_write_does_not_block_shutdown() {
-    let (_temp_dir, dir) = temp_data_dir();
-    let args = ["-drain-timeout=0s"];
-    let mut server = TestServer::start(&dir, &args).await;
-    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let applying = server.wait_for("/status?key=store.raft", is_applying_slowly);
-    tokio::select! {
-        response = server.post("/db/execute", ENDLESS_WRITE) => panic!("the write finished: {}", response.body),
-        _ = applying => {}
-    }
-    server.send_signal("TERM");
-    assert_eq!(server.wait_for_exit().await.code(), Some(0), "{}", server.log());
-    // After a restart, the node applies the long-running write again, either while it opens the store or afterward.
-    // SIGTERM must stop the node in both cases.
-    let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
-    again.wait_for_log("database opened").await;
-    again.send_signal("TERM");
-    again.wait_for_exit().await;
-}
-
-#[tokio::test]
-async fn operator_can_skip_an_entry_that_is_still_being_applied() {
-    let cluster = TestCluster::form().await;
-    let [first, second, third] = &cluster.nodes[..] else {
-        panic!("three nodes")
-    };
-    first.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let operate = async {
-        let mut raft = Value::Null;
-        for node in [first, second, third] {
-            raft = node.wait_for("/status?key=store.raft", is_applying_slowly).await.json();
-        }
-        let index = raft["applying_index"].as_u64().unwrap();
-        let skipped = second.post(&format!("/quorlite/skip?index={index}"), "").await;
-        assert_eq!(skipped.status, 200, "{}", skipped.body);
-        assert_eq!(skipped.json()["skipped"], index);
-    };
-    let (response, ()) = tokio::join!(first.post("/db/execute", ENDLESS_WRITE), operate);
-    assert!(
-        response.body.contains("because it was blocking all later entries"),
-        "{}",
-        response.body
-    );
-    for node in [first, second, third] {
-        let written = node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
-        assert!(!written.contains("error"), "{written}");
-    }
 }
 
 #[tokio::test]
@@ -432,6 +392,8 @@ async fn restarted_node_is_ready_once_it_reports_a_leader() {
     cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#)
         .await;
+    // A node that missed the write would know the leader before it has caught up.
+    assert_same_content(&cluster.nodes).await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");
     third.wait_for_exit().await;

@@ -296,7 +296,8 @@ async fn read_only_user_cannot_use_or_starve_write_transactions() {
     let last_index = async || server.get("/status?key=store.raft.last_log_index").await.body;
     let before = last_index().await;
     let mut invented = reading["transaction"].as_str().unwrap().to_owned();
-    invented.replace_range(16..32, "0123456789abcdef");
+    // Change only the random bits that are not checked against the user.
+    invented.replace_range(40..47, "0123456");
     assert_eq!(as_reader("/db/transaction/rollback", &invented, "").await, 200);
     assert_eq!(last_index().await, before);
     let metrics = server.get("/metrics").await.body;
@@ -407,7 +408,8 @@ async fn table_permissions_are_enforced_and_actions_are_audited() {
                 200
             );
             let rejected = post_as_user(node, "reports:r", &target, r#"["SELECT a FROM secret"]"#).await;
-            let expected = r#"{"results":[{"error":"not authorized to read table secret"}]}"#;
+            let expected =
+                r#"{"results":[{"error":"not authorized to read table secret","sqlite_code":"SQLITE_AUTH"}]}"#;
             assert_eq!(rejected.body, expected);
         }
     }
@@ -452,4 +454,31 @@ pub fn run_subcommand(arg: &str, input: &str) -> String {
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success());
     String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
+}
+
+#[tokio::test]
+async fn transaction_token_is_bound_to_its_user() {
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", USERS_JSON, &[]).await;
+    let begun = post_as_user(&server, "robo:hunter3", "/db/transaction", "{}")
+        .await
+        .json();
+    let token = begun["transaction"].as_str().unwrap();
+    for (user, target, status) in [
+        ("ada:s3cret", "/db/execute", 401),
+        ("ada:s3cret", "/db/transaction/commit", 401),
+        ("ada:s3cret", "/db/transaction/rollback", 401),
+        ("robo:hunter3", "/db/execute", 200),
+        ("robo:hunter3", "/db/transaction/commit", 200),
+        ("ada:s3cret", "/db/transaction/commit", 401),
+    ] {
+        let authorization = format!("Basic {}", STANDARD.encode(user));
+        let headers = [
+            ("authorization", authorization.as_str()),
+            ("x-quorlite-transaction", token),
+        ];
+        let body = if target == "/db/execute" { CREATE_TABLE } else { "{}" };
+        let response = server.send(Method::POST, target, &headers, body).await;
+        assert_eq!(response.status, status, "{user} {target}: {}", response.body);
+    }
 }

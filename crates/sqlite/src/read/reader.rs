@@ -14,32 +14,35 @@
 //!
 //! Invariants:
 //!
-//! * The snapshot is taken at a statement's first step, so it includes every write that was applied before
+//! * The snapshot is taken before a SQL string is prepared, so it includes every write that was applied before
 //!   [`Reader::query`] was called (invariant D8).
+//! * A statement is prepared and authorized against the schema and statistics of the snapshot in which it runs.
 //! * A reader keeps no snapshot or lock between queries, except between inline queries (see [`SnapshotReuse`]).
 //! * A SQL error is passed to the sink as the statement's result. A disk or memory failure is additionally returned as
 //!   an [`Error`] (invariant D4), unless the node has only run out of a resource such as disk space.
 
+use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use command::request::{SessionContext, SessionCounters, StatementDescription};
 use command::rows::{Columns, ResultEnd, RowSink};
 use command::{fault, request};
 use parking_lot::Mutex;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
+use sql::Setting;
 
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::WalState;
-use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus};
+use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
-use crate::read::authorizer::{
-    self, AuthorizedStatement, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
-};
+use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
 use crate::write::values::{Bindings, ReportedCount};
@@ -48,6 +51,8 @@ use crate::write::values::{Bindings, ReportedCount};
 pub(crate) mod tests {
     pub(crate) mod reader;
     mod snapshot_reuse;
+    mod stale_state;
+    mod table_permissions;
 }
 
 /// Prepared statement cache size for each reader. Enough for the statements that an application typically repeats.
@@ -83,10 +88,15 @@ pub struct Reader {
     /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
     open_snapshot: SnapshotReuse,
+    /// The version of the schema that the connection and its authorizer have loaded, if any.
+    schema_version: Cell<Option<i32>>,
     /// How long SQLite waits for a lock.
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
     age_max: Duration,
+    /// The counters of the session whose query is running.
+    counters: Arc<Mutex<SessionCounters>>,
+    is_like_case_sensitive: bool,
 }
 
 /// Options for a query.
@@ -104,12 +114,15 @@ pub struct QueryOptions {
     pub tables: Option<Arc<[String]>>,
     /// Whether the query may read the tables in which `quorlite run` stores application files.
     pub application_tables: bool,
+    /// The settings and counters of the client's session.
+    pub session: SessionContext,
 }
 
 /// Why execution of a SQL string stopped early.
 enum StopReason {
     Statement(SqlError),
-    Message(String),
+    /// This module rejected the statement.
+    Rejected(SqlError),
     Interrupted(InterruptReason),
     /// The sink does not accept any more output.
     SinkClosed,
@@ -137,13 +150,17 @@ impl Reader {
     pub fn new(mut connection: Connection, clock: MonotonicClock, age_max: Duration) -> Result<Self, Error> {
         let monitor = QueryMonitor::install(&mut connection, clock)?;
         let authorizer = ReadAuthorizer::install(&mut connection)?;
+        let counters = install_counter_functions(&connection)?;
         Ok(Self {
+            counters,
+            is_like_case_sensitive: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             monitor,
             authorizer,
             statement_profiles: Arc::default(),
             scheduler: None,
             open_snapshot: SnapshotReuse::default(),
+            schema_version: Cell::new(None),
             busy_timeout: READER_BUSY_TIMEOUT,
             age_max,
         })
@@ -187,8 +204,8 @@ impl Reader {
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
         if let Some(tables) = &options.tables {
-            // SQLite calls the authorizer only while preparing, so cached statements would bypass the restriction.
-            self.cached_connection.clear_cache();
+            // SQLite calls the authorizer only while preparing, so reload the schema to clear the statement cache.
+            self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
         }
         self.authorizer.allow_application_tables(options.application_tables);
@@ -208,7 +225,10 @@ impl Reader {
     /// Classifies `sql` against the current schema. A later write may change the classification.
     pub fn classify(&self, sql: &str) -> SqlClass {
         let memory_scope = MemoryScope::for_read();
-        let class = authorizer::classify(&self.cached_connection, &self.authorizer, sql);
+        let class = match self.begin_read() {
+            Ok(_transaction) => authorizer::classify(&self.cached_connection, &self.authorizer, sql),
+            Err(error) => SqlClass::Unprepared(error),
+        };
         self.cached_connection.reserve_retained_memory(&memory_scope);
         class
     }
@@ -216,8 +236,11 @@ impl Reader {
     /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
-        let described = authorizer::describe(&self.cached_connection, &self.authorizer, sql);
-        let described = described.map_err(|error| limits::take_memory_error().map_or(error, SqlError::new));
+        let described = (self.begin_read())
+            .and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
+        let described = described.map_err(|error| {
+            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+        });
         self.cached_connection.reserve_retained_memory(&memory_scope);
         described
     }
@@ -296,6 +319,22 @@ impl Reader {
         Ok(())
     }
 
+    /// Applies the part of a session that can affect a query.
+    fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
+        *self.counters.lock() = session.counters;
+        let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
+        if self.is_like_case_sensitive != is_case_sensitive {
+            // The PRAGMA permanently replaces LIKE with a function that is not allowed in an index, even if it is turned
+            // off again. The connection could then fail to parse the schema.
+            self.authorizer.taint();
+            let pragma = format!("PRAGMA case_sensitive_like={is_case_sensitive}");
+            let result = self.authorizer.bypass(|| self.connection().execute_batch(&pragma));
+            result.map_err(Error::sqlite("apply the session's settings"))?;
+            self.is_like_case_sensitive = is_case_sensitive;
+        }
+        Ok(())
+    }
+
     /// Runs one SQL string and passes its result to `sink`.
     pub(crate) fn run_and_report_result(
         &mut self,
@@ -304,6 +343,7 @@ impl Reader {
         sink: &mut dyn RowSink,
     ) -> Result<ControlFlow<()>, Error> {
         disk::clear_failure();
+        self.apply_session(&options.session)?;
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
@@ -313,20 +353,16 @@ impl Reader {
         match run {
             Ok(()) => Ok(sink.end(ResultEnd::Complete, elapsed)),
             Err(StopReason::SinkClosed) => Ok(ControlFlow::Break(())),
-            Err(StopReason::Message(message)) => Ok(sink.end(ResultEnd::Failed(message), elapsed)),
+            Err(StopReason::Rejected(error)) => Ok(sink.end(ResultEnd::Failed(error), elapsed)),
             Err(StopReason::Interrupted(reason)) => {
-                Ok(sink.end(ResultEnd::Failed(self.interrupt_message(reason)?), elapsed))
+                Ok(sink.end(ResultEnd::Failed(self.interrupt_error(reason)?), elapsed))
             }
             Err(StopReason::Statement(error)) => {
                 // Running out of memory or disk space fails only this query. It does not mean that the node is faulty.
-                if let Some(message) = limits::take_memory_error() {
-                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
+                if let Some(message) = limits::take_memory_error().or_else(|| out_of_resources_message(&error)) {
+                    return Ok(sink.end(ResultEnd::Failed(SqlError::with_code(error.code, message)), elapsed));
                 }
-                if let Some(message) = out_of_resources_message(&error) {
-                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
-                }
-                let message = self.error_message(&error)?;
-                let flow = sink.end(ResultEnd::Failed(message), elapsed);
+                let flow = sink.end(ResultEnd::Failed(self.client_error(&error)?), elapsed);
                 let Some(failure) = node_failure(&error) else {
                     return Ok(flow);
                 };
@@ -346,6 +382,11 @@ impl Reader {
         sink: &mut dyn RowSink,
     ) -> Result<(), StopReason> {
         let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
+        let _transaction = self.begin_read()?;
+        // A schema change discards the cost profiles, so the statement may no longer be short.
+        if self.monitor.is_inline() && !self.statement_profiles.is_short(&statement.sql) {
+            return Err(StopReason::Interrupted(InterruptReason::StepQuantum));
+        }
         let (first, tail) = self.prepare_next(&statement.sql)?;
         let Some(first) = first else {
             return check_sink(sink.columns(&Columns::default()));
@@ -353,15 +394,26 @@ impl Reader {
         if tail.is_empty() || options.first_only {
             return self.stream_rows(first, &mut bindings, options, sink);
         }
-        let transaction = self
-            .connection()
-            .is_autocommit()
-            .then(|| ReadTransaction::begin(self))
-            .transpose()?;
         let last = self.run_all_but_last(first, tail, &mut bindings)?;
-        self.stream_rows(last, &mut bindings, options, sink)?;
-        drop(transaction);
-        Ok(())
+        self.stream_rows(last, &mut bindings, options, sink)
+    }
+
+    /// Takes a snapshot, unless one is already open, and brings the connection's schema up to date with it.
+    ///
+    /// SQLite itself notices a schema change only when it runs a statement. That is too late for PRAGMAs, EXPLAIN and
+    /// column descriptions, whose results are computed during preparation, and for the authorizer.
+    fn begin_read(&self) -> Result<Option<ReadTransaction<'_>>, SqlError> {
+        let transaction = (self.connection().is_autocommit()).then(|| ReadTransaction::begin(self));
+        let transaction = transaction.transpose()?;
+        let version = self.authorizer.bypass(|| self.cached_connection.schema_version())?;
+        if self.schema_version.get() != Some(version) {
+            self.schema_version.set(None);
+            self.cached_connection.clear_cache();
+            self.authorizer.load_schema(&self.cached_connection)?;
+            self.statement_profiles.set_schema_version(version);
+            self.schema_version.set(Some(version));
+        }
+        Ok(transaction)
     }
 
     /// Runs all statements except the last, and returns the last statement prepared but not yet run. Each statement is
@@ -385,8 +437,7 @@ impl Reader {
 
     /// Runs a statement and streams its rows to `sink`.
     ///
-    /// The sink always receives the columns first, even if binding or the first step fails. The columns are read after
-    /// the first step, because that step may detect a schema change.
+    /// The sink always receives the columns first, even if binding or the first step fails.
     fn stream_rows(
         &self,
         mut ready: ReadyStatement<'_, '_>,
@@ -398,15 +449,10 @@ impl Reader {
         let mut execution = ready.statement.begin();
         execution.reset_steps();
         let mut step = match bindings.bind(&mut execution) {
-            Ok(()) if ready.is_write => Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned())),
+            Ok(()) if ready.is_write => Err(StopReason::Rejected(write_in_query_error())),
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
-        if matches!(&step, Err(StopReason::Statement(error)) if error.primary_code() == ffi::SQLITE_ERROR) {
-            // The schema may have changed since the statement was cached. Prepare the statement again, so that it fails
-            // in the same way as an uncached statement would.
-            self.prepare_next(ready.text)?;
-        }
         check_sink(if options.qualify_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
@@ -438,17 +484,14 @@ impl Reader {
             return Ok((None, ""));
         }
         let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
-        let is_explain = |prepared: &AuthorizedStatement<'_, '_>| {
-            prepared.statement.as_ref().is_some_and(CachedStatement::is_explain)
-        };
-        if prepared.as_ref().is_ok_and(is_explain) {
+        if prepared.as_ref().is_ok_and(|prepared| prepared.checks_integrity) {
             drop(prepared);
-            // SQLite notices schema changes only when a statement runs, and EXPLAIN does not run its statement. Run a
-            // trivial query to reload the schema.
-            let reloaded = self
-                .authorizer
-                .bypass(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
-            reloaded.map_err(|error| StopReason::Statement(error.into()))?;
+            // FTS5 would compare the table with the index structure that it cached during an earlier query, and report
+            // a false mismatch. Resetting the schema disconnects all virtual tables.
+            self.schema_version.set(None);
+            let reset = || self.connection().execute_batch("PRAGMA writable_schema=RESET");
+            self.authorizer.bypass(reset).map_err(to_sql_error)?;
+            self.begin_read()?;
             prepared = self.authorizer.prepare(&self.cached_connection, sql);
         }
         match prepared {
@@ -461,49 +504,66 @@ impl Reader {
                 Ok((ready, prepared.tail))
             }
             Err(PrepareError::Statement(error)) => Err(StopReason::Statement(error)),
-            Err(PrepareError::Denied(denied)) => Err(StopReason::Message(match denied {
-                DenyReason::Forbidden(forbidden) => forbidden.to_string(),
-                DenyReason::Write => WRITE_IN_QUERY_MESSAGE.to_owned(),
-                DenyReason::Pragma => DISALLOWED_PRAGMA_MESSAGE.to_owned(),
-                DenyReason::Table(name) => format!("not authorized to read table {name}"),
+            Err(PrepareError::Denied(denied)) => Err(StopReason::Rejected(match denied {
+                DenyReason::Forbidden(forbidden) => SqlError::with_code(ffi::SQLITE_AUTH, forbidden.to_string()),
+                DenyReason::Write => write_in_query_error(),
+                DenyReason::Pragma => SqlError::with_code(ffi::SQLITE_AUTH, DISALLOWED_PRAGMA_MESSAGE),
+                DenyReason::Table(name) => {
+                    SqlError::with_code(ffi::SQLITE_AUTH, format!("not authorized to read table {name}"))
+                }
             })),
         }
     }
 
-    /// Returns the message to send to the client for `error`. This is SQLite's message, except for an attempted write
+    /// Returns the error to send to the client for `error`. This is SQLite's error, except for an attempted write
     /// or an exceeded limit, which have their own messages. Returns [`Error::Interrupted`] if the query was canceled or
     /// cannot continue inline.
-    fn error_message(&self, error: &SqlError) -> Result<String, Error> {
+    fn client_error(&self, error: &SqlError) -> Result<SqlError, Error> {
         match (error.primary_code(), self.monitor.check()) {
-            (ffi::SQLITE_READONLY, _) => Ok(WRITE_IN_QUERY_MESSAGE.to_owned()),
-            (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_message(reason),
+            (ffi::SQLITE_READONLY, _) => Ok(write_in_query_error()),
+            (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_error(reason),
             // An inline query must not wait for a lock. It is rerun on another thread, where SQLite can wait.
             (ffi::SQLITE_BUSY, _) if self.monitor.is_inline() => Err(Error::Interrupted),
-            _ => Ok(error.message.clone()),
+            _ => Ok(error.clone()),
         }
     }
 
-    fn interrupt_message(&self, reason: InterruptReason) -> Result<String, Error> {
-        match reason {
-            InterruptReason::Cancelled | InterruptReason::StepQuantum => Err(Error::Interrupted),
-            InterruptReason::Deadline => Ok(QUERY_TIMEOUT_MESSAGE.to_owned()),
-            InterruptReason::SnapshotTooOld => Ok(format!(
+    fn interrupt_error(&self, reason: InterruptReason) -> Result<SqlError, Error> {
+        let message = match reason {
+            InterruptReason::Cancelled | InterruptReason::StepQuantum => return Err(Error::Interrupted),
+            InterruptReason::Deadline => QUERY_TIMEOUT_MESSAGE.to_owned(),
+            InterruptReason::SnapshotTooOld => format!(
                 "query canceled because its snapshot was open for more than {:?}",
                 self.age_max
-            )),
-        }
+            ),
+        };
+        Ok(SqlError::with_code(ffi::SQLITE_INTERRUPT, message))
     }
+}
+
+/// Replaces `last_insert_rowid()`, `changes()` and `total_changes()` with functions that report the returned counters.
+/// The connection's own counters are meaningless, because many sessions share it and none of them writes through it.
+fn install_counter_functions(connection: &Connection) -> Result<Arc<Mutex<SessionCounters>>, Error> {
+    let counters = Arc::<Mutex<SessionCounters>>::default();
+    let install = |name: &str, read: fn(&SessionCounters) -> i64| {
+        let counters = Arc::clone(&counters);
+        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
+        let result = connection.create_scalar_function(name, 0, flags, move |_| Ok(read(&counters.lock())));
+        result.map_err(Error::sqlite("install the counter functions"))
+    };
+    install("last_insert_rowid", |counters| counters.last_insert_rowid)?;
+    install("changes", |counters| counters.changes)?;
+    install("total_changes", |counters| counters.total_changes)?;
+    Ok(counters)
 }
 
 /// A read transaction that gives all statements in one SQL string the same snapshot.
 struct ReadTransaction<'r>(&'r Reader);
 
 impl<'r> ReadTransaction<'r> {
-    fn begin(reader: &'r Reader) -> Result<Self, StopReason> {
-        match reader.run_control(ControlStatement::Begin) {
-            Ok(()) => Ok(Self(reader)),
-            Err(error) => Err(StopReason::Message(error.to_string())),
-        }
+    fn begin(reader: &'r Reader) -> Result<Self, SqlError> {
+        let begin = || reader.cached_connection.run_control_statement(ControlStatement::Begin);
+        reader.authorizer.bypass(begin).map(|()| Self(reader))
     }
 }
 
@@ -519,12 +579,16 @@ impl Drop for ReadTransaction<'_> {
 /// Runs a statement and discards its rows.
 fn run_and_discard_rows(mut ready: ReadyStatement<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), StopReason> {
     if ready.is_write {
-        return Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned()));
+        return Err(StopReason::Rejected(write_in_query_error()));
     }
     let mut execution = ready.statement.begin();
     bindings.bind(&mut execution)?;
     while execution.step()? == StepStatus::Row {}
     Ok(())
+}
+
+fn write_in_query_error() -> SqlError {
+    SqlError::with_code(ffi::SQLITE_READONLY, WRITE_IN_QUERY_MESSAGE)
 }
 
 /// Converts a `Break` from the sink into [`StopReason::SinkClosed`].

@@ -11,7 +11,8 @@
 //!  each table, by name:   its schema, then INSERT INTO "name" VALUES(…); for each row, in key order
 //!     a virtual table:    a row inserted into sqlite_schema under PRAGMA writable_schema=ON, as in SQLite's shell;
 //!                         its module must not run yet, because its shadow tables are restored afterward
-//!     sqlite_sequence:    DELETE, then its rows; placed after the AUTOINCREMENT tables, which create it
+//!     sqlite_sequence:    DELETE, then its rows; placed after the AUTOINCREMENT tables, which create it;
+//!                         a dump of selected tables replaces only the rows of those tables
 //!     sqlite_stat1:       ANALYZE "sqlite_master", then its rows
 //!  indexes, triggers and views, in creation order; only for the requested tables and views
 //!  COMMIT;
@@ -21,12 +22,13 @@
 //! * A dump never contains Quorlite's internal tables, or any SQLite-internal table not listed above.
 //! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, and invalid UTF-8 cannot
 //!   appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`.
+//! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::io::{self, Read};
 use std::ops::ControlFlow;
 
 use command::rows::CellRef;
-use command::sql::{self, Tokens};
+use sql::{Pragma, SplitState, Tokens};
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
@@ -48,6 +50,8 @@ const CHUNK_BYTES: usize = 64 * 1024;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
+const LINE_BREAK_ESCAPES: [(u8, &str); 2] = [(b'\r', r"\r"), (b'\n', r"\n")];
+
 const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
 
 /// Query for the insertable columns, which excludes generated columns and the hidden columns of virtual tables.
@@ -62,6 +66,10 @@ const SELECT_TABLES_AND_VIEWS: &str =
     "SELECT name, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND sql IS NOT NULL ORDER BY name";
 
 const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
+
+const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
+
+const SELECT_SEQUENCE: &str = "SELECT name, seq FROM sqlite_sequence";
 
 /// Query that formats a floating-point value exactly as SQLite does.
 const SELECT_QUOTED_VALUE: &str = "SELECT quote(?1)";
@@ -136,6 +144,9 @@ impl Dump {
             writer.push(b";\n")?;
             self.write_rows(&table, writer)?;
         }
+        if !self.is_requested(b"sqlite_sequence") {
+            self.write_requested_sequences(writer)?;
+        }
         self.for_each_row(SELECT_OTHER_OBJECTS, None, |cells| {
             if let [CellRef::Text(table), CellRef::Text(sql)] = cells
                 && self.is_requested(table)
@@ -150,6 +161,23 @@ impl Dump {
         }
         writer.push(b"COMMIT;\n")?;
         writer.flush()
+    }
+
+    /// Writes the AUTOINCREMENT counters of the requested tables. Without its counter, a restored table would reuse the
+    /// IDs of deleted rows.
+    fn write_requested_sequences(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
+        self.for_each_row(SELECT_HAS_SEQUENCE, None, |_| {
+            self.for_each_row(SELECT_SEQUENCE, None, |cells| match cells {
+                [CellRef::Text(name), CellRef::Integer(counter)] if self.is_requested(name) => {
+                    writer.push(b"DELETE FROM \"sqlite_sequence\" WHERE name=")?;
+                    writer.write_text(name)?;
+                    writer.push(b";\nINSERT INTO \"sqlite_sequence\" VALUES(")?;
+                    writer.write_text(name)?;
+                    writer.push(format!(",{counter});\n").as_bytes())
+                }
+                _ => Ok(()),
+            })
+        })
     }
 
     /// Checks that all requested tables exist. Otherwise a mistyped name would silently produce an incomplete dump.
@@ -325,11 +353,11 @@ impl DumpWriter<'_> {
     /// TABLE, this does not create the shadow tables, which the dump restores separately.
     fn write_virtual_table(&mut self, table: &Table) -> Result<(), DumpError> {
         self.push(b"INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table',")?;
-        self.write_string_literal(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes(), &[])?;
         self.push(b",")?;
-        self.write_string_literal(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes(), &[])?;
         self.push(b",0,")?;
-        self.write_string_literal(&table.sql)?;
+        self.write_string_literal(&table.sql, &[])?;
         self.push(b");\n")
     }
 
@@ -357,26 +385,42 @@ impl DumpWriter<'_> {
                     _ => Ok(()),
                 }
             }
-            CellRef::Text(text) if text.contains(&0) || str::from_utf8(text).is_err() => {
-                self.push(b"CAST(")?;
-                self.write_blob_literal(text)?;
-                self.push(b" AS TEXT)")
-            }
-            CellRef::Text(text) => self.write_string_literal(text),
+            CellRef::Text(text) => self.write_text(text),
             CellRef::Blob(bytes) => self.write_blob_literal(bytes),
         }
     }
 
-    /// Writes a string literal.
-    fn write_string_literal(&mut self, text: &[u8]) -> Result<(), DumpError> {
+    /// Writes an expression for `text` on a single line, e.g. `replace('a\nb','\n',char(10))`.
+    fn write_text(&mut self, text: &[u8]) -> Result<(), DumpError> {
+        let line_breaks = LINE_BREAK_ESCAPES.iter().filter(|(byte, _)| text.contains(byte));
+        // replace() cannot distinguish an escape sequence from the same two characters in the original text.
+        let is_escapable = |text: &str| line_breaks.clone().all(|(_, escape)| !text.contains(escape));
+        if text.contains(&0) || !str::from_utf8(text).is_ok_and(is_escapable) {
+            self.push(b"CAST(")?;
+            self.write_blob_literal(text)?;
+            return self.push(b" AS TEXT)");
+        }
+        line_breaks.clone().try_for_each(|_| self.push(b"replace("))?;
+        self.write_string_literal(text, &LINE_BREAK_ESCAPES)?;
+        for (byte, escape) in line_breaks {
+            self.push(format!(",'{escape}',char({byte}))").as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// Writes a string literal, and replaces each byte in `escapes` with its escape sequence.
+    fn write_string_literal(&mut self, text: &[u8], escapes: &[(u8, &str)]) -> Result<(), DumpError> {
         self.push(b"'")?;
-        for (position, part) in text.split(|byte| *byte == b'\'').enumerate() {
-            if position > 0 {
-                self.push(b"''")?;
+        for chunk in text.chunks(CHUNK_BYTES / 2) {
+            for &byte in chunk {
+                match escapes.iter().find(|(escaped, _)| *escaped == byte) {
+                    Some((_, escape)) => self.buffer.extend_from_slice(escape.as_bytes()),
+                    None if byte == b'\'' => self.buffer.extend_from_slice(b"''"),
+                    None => self.buffer.push(byte),
+                }
             }
-            for chunk in part.chunks(CHUNK_BYTES) {
-                self.push(chunk)?;
-            }
+            // An empty push flushes the buffer if it is full.
+            self.push(b"")?;
         }
         self.push(b"'")
     }
@@ -402,9 +446,6 @@ fn lossy_string(bytes: &[u8]) -> String {
 pub(crate) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
-
-/// The byte order mark, in UTF-8.
-const BOM: &[u8] = "\u{feff}".as_bytes();
 
 /// Minimum number of bytes per read from the source. Reads are larger while a long statement is being parsed.
 const READ_BYTES_MIN: usize = 64 * 1024;
@@ -436,8 +477,6 @@ const STORAGE_PRAGMAS: [&str; 6] = [
 /// Statement boundaries are the same as in SQLite's shell. [`DumpDirective`] recognizes the statements that only a dump
 /// may contain: storage PRAGMAs, and the schema rows that the shell writes for virtual tables. All other statements are
 /// left to SQLite.
-///
-/// Source: `sqlite3_complete()`, whose state machine [`ScriptState`] reproduces.
 pub(crate) struct DumpParser<'r> {
     source: &'r mut dyn Read,
     statement_bytes_max: usize,
@@ -446,7 +485,7 @@ pub(crate) struct DumpParser<'r> {
     start: usize,
     /// Buffer offset up to which the current statement has been tokenized.
     scanned: usize,
-    state: ScriptState,
+    state: SplitState,
     at_eof: bool,
     /// Number of newlines before `start`.
     newlines: usize,
@@ -479,7 +518,7 @@ impl<'r> DumpParser<'r> {
             buffer: Vec::new(),
             start: 0,
             scanned: 0,
-            state: ScriptState::Start,
+            state: SplitState::Start,
             at_eof: false,
             newlines: 0,
             line: 1,
@@ -516,7 +555,7 @@ impl<'r> DumpParser<'r> {
         };
         let begin = std::mem::replace(&mut self.start, end);
         self.scanned = end;
-        self.state = ScriptState::Start;
+        self.state = SplitState::Start;
         let bytes = &self.buffer[begin..end];
         self.line = 1 + self.newlines;
         self.newlines += count_newlines(bytes);
@@ -556,19 +595,22 @@ impl<'r> DumpParser<'r> {
     /// Returns the offset after the semicolon that ends the current statement, or `None` if it is not in the buffer
     /// yet.
     fn find_statement_end(&mut self) -> Option<usize> {
-        while self.scanned < self.buffer.len() {
-            let (token, length) = next_token(&self.buffer[self.scanned..], self.at_eof)?;
+        loop {
+            let rest = &self.buffer[self.scanned..];
+            // A token at the end of the buffer may continue in input that has not been read yet.
+            let (kind, length) = sql::scan_token(rest).filter(|(_, length)| *length < rest.len() || self.at_eof)?;
             self.scanned += length;
-            let was_empty = self.state == ScriptState::Start;
-            self.state = self.state.after(token);
-            match token {
-                // Skip an empty statement.
-                Token::Semicolon if was_empty => self.skip_empty_statement(),
-                Token::Semicolon if self.state == ScriptState::Start => return Some(self.scanned),
+            if kind.is_blank() {
+                continue;
+            }
+            let was_empty = self.state == SplitState::Start;
+            self.state = self.state.after(&rest[..length]);
+            match self.state {
+                SplitState::Start if was_empty => self.skip_empty_statement(),
+                SplitState::Start => return Some(self.scanned),
                 _ => {}
             }
         }
-        None
     }
 
     /// Skips an empty statement by moving `start` to the scan position, unless that would drop a comment.
@@ -581,112 +623,9 @@ impl<'r> DumpParser<'r> {
     }
 }
 
-/// The state machine that detects the end of a statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ScriptState {
-    Start,
-    Normal,
-    Explain,
-    Create,
-    /// Inside CREATE TRIGGER, whose body contains semicolons.
-    Trigger,
-    TriggerSemicolon,
-    TriggerEnd,
-}
-
-impl ScriptState {
-    /// Returns the state after `token`.
-    fn after(self, token: Token) -> Self {
-        match (self, token) {
-            (state, Token::Whitespace) => state,
-            (Self::Trigger | Self::TriggerSemicolon, Token::Semicolon) => Self::TriggerSemicolon,
-            (_, Token::Semicolon) => Self::Start,
-            (Self::Start, Token::Explain) => Self::Explain,
-            (Self::Start | Self::Explain, Token::Create) => Self::Create,
-            (Self::Explain, Token::Other) => Self::Explain,
-            (Self::Create, Token::Temp) => Self::Create,
-            (Self::Create, Token::Trigger) => Self::Trigger,
-            (Self::TriggerSemicolon, Token::End) => Self::TriggerEnd,
-            (Self::Trigger | Self::TriggerSemicolon | Self::TriggerEnd, _) => Self::Trigger,
-            (Self::Start | Self::Normal | Self::Explain | Self::Create, _) => Self::Normal,
-        }
-    }
-}
-
-/// The token classes that matter for finding the end of a statement.
-#[derive(Clone, Copy)]
-enum Token {
-    Semicolon,
-    Whitespace,
-    Other,
-    Explain,
-    Create,
-    Temp,
-    Trigger,
-    End,
-}
-
-/// Returns the token at the start of `text` and its length, or `None` if the token may continue in input that has not
-/// been read yet.
-fn next_token(text: &[u8], at_eof: bool) -> Option<(Token, usize)> {
-    let first = *text.first()?;
-    let end_or_eof = |end: Option<usize>| match end {
-        Some(end) => Some(end),
-        None => at_eof.then_some(text.len()),
-    };
-    match first {
-        b';' => Some((Token::Semicolon, 1)),
-        b' ' | b'\t' | b'\n' | b'\r' | 0x0c => Some((Token::Whitespace, 1)),
-        // A byte order mark.
-        0xef if text.starts_with(BOM) => Some((Token::Whitespace, BOM.len())),
-        b'/' | b'-' if text.len() == 1 && !at_eof => None,
-        b'/' if text.get(1) == Some(&b'*') => {
-            let end = find_bytes(&text[2..], b"*/").map(|at| at + 4);
-            end_or_eof(end).map(|length| (Token::Whitespace, length))
-        }
-        b'-' if text.get(1) == Some(&b'-') => {
-            let end = text.iter().position(|byte| *byte == b'\n');
-            end_or_eof(end).map(|length| (Token::Whitespace, length))
-        }
-        b'[' => {
-            let end = text.iter().position(|byte| *byte == b']').map(|at| at + 1);
-            end_or_eof(end).map(|length| (Token::Other, length))
-        }
-        b'\'' | b'"' | b'`' => {
-            // An escaped (doubled) quote is scanned as two adjacent strings, which end at the same offset.
-            let end = text[1..].iter().position(|byte| *byte == first).map(|at| at + 2);
-            end_or_eof(end).map(|length| (Token::Other, length))
-        }
-        _ if is_word_byte(first) => {
-            let end = text.iter().position(|byte| !is_word_byte(*byte));
-            end_or_eof(end).map(|length| (classify_word(&text[..length]), length))
-        }
-        _ => Some((Token::Other, 1)),
-    }
-}
-
-fn classify_word(word: &[u8]) -> Token {
-    match word.to_ascii_lowercase().as_slice() {
-        b"explain" => Token::Explain,
-        b"create" => Token::Create,
-        b"temp" | b"temporary" => Token::Temp,
-        b"trigger" => Token::Trigger,
-        b"end" => Token::End,
-        _ => Token::Other,
-    }
-}
-
-fn is_word_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$' || byte >= 0x80
-}
-
 /// Counts the line breaks in `text`.
 fn count_newlines(text: &[u8]) -> usize {
     text.iter().filter(|byte| **byte == b'\n').count()
-}
-
-fn find_bytes(text: &[u8], needle: &[u8]) -> Option<usize> {
-    text.windows(needle.len()).position(|window| window == needle)
 }
 
 /// A statement that needs special handling when a dump is loaded.
@@ -707,28 +646,18 @@ impl<'q> DumpDirective<'q> {
         match words.next()?.to_ascii_lowercase().as_str() {
             // VACUUM INTO writes to another file, so it cannot be ignored like a plain VACUUM.
             "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
-            "pragma" => Self::parse_pragma(words),
+            "pragma" => Self::parse_pragma(&Pragma::parse(sql)?),
             "insert" => Self::parse_schema_row(words),
             _ => None,
         }
     }
 
-    fn parse_pragma(mut words: Tokens<'q>) -> Option<Self> {
-        let mut name = words.next()?;
-        if words.accept(".") {
-            name = words.next()?;
+    fn parse_pragma(pragma: &Pragma<'_>) -> Option<Self> {
+        match pragma.name.as_str() {
+            name if STORAGE_PRAGMAS.contains(&name) => Some(Self::StorageOnly),
+            "writable_schema" => Some(Self::WritableSchema(sql::parse_bool(pragma.value?))),
+            _ => None,
         }
-        let name = sql::unquoted(name).to_ascii_lowercase();
-        if STORAGE_PRAGMAS.contains(&name.as_str()) {
-            return Some(Self::StorageOnly);
-        }
-        if name != "writable_schema" || !matches!(words.next()?, "=" | "(") {
-            return None;
-        }
-        let value = sql::unquoted(words.next()?).to_ascii_lowercase();
-        let is_on =
-            matches!(value.as_str(), "on" | "yes" | "true") || value.parse().is_ok_and(|number: i64| number != 0);
-        Some(Self::WritableSchema(is_on))
     }
 
     /// Recognizes a virtual table's schema row, but only in the exact form that SQLite's shell writes.

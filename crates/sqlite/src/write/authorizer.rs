@@ -10,8 +10,10 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use command::request::SessionContext;
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
+pub(crate) use sql::Setting;
 
 use crate::limits::{self, AllowedOn};
 use crate::system_tables;
@@ -20,9 +22,11 @@ use crate::write::engine::{StatementFlags, WriterContext};
 #[cfg(test)]
 mod tests;
 
-const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
+pub(crate) const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
 const TEMP_UNSUPPORTED_MESSAGE: &str =
-    "TEMP objects are not supported: they would exist on only one connection and cannot be replicated";
+    "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
+pub(super) const RESERVED_NAME_MESSAGE: &str =
+    "this name is reserved for Quorlite's internal tables; choose another name";
 const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
      whole if it fails";
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
@@ -30,8 +34,13 @@ const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quor
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
-/// The two names of SQLite's schema table. An authorizer call for a write to this table indicates a schema change.
-const SCHEMA_TABLE_NAMES: &[&str] = &["sqlite_master", "sqlite_schema"];
+/// The names of SQLite's schema tables. An authorizer call for a write to such a table indicates a schema change.
+const SCHEMA_TABLE_NAMES: &[&str] = &[
+    "sqlite_master",
+    "sqlite_schema",
+    "sqlite_temp_master",
+    "sqlite_temp_schema",
+];
 /// The pragma that ALTER TABLE ADD COLUMN uses internally to validate existing rows against a constraint. SQLite calls
 /// the authorizer for this pragma both while ALTER TABLE is prepared and while it runs.
 const ALTER_TABLE_PRAGMA: &str = "quick_check";
@@ -39,6 +48,8 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
+/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
+pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
@@ -55,10 +66,26 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
     }
 }
 
+/// Authorizes a read of `table` that was found in a statement's bytecode. Returns the reason if it is denied.
+pub(super) fn authorize_opened_table(context: &WriterContext, table: &str) -> Result<(), &'static str> {
+    let read = AuthAction::Read {
+        table_name: table,
+        column_name: "",
+    };
+    check_application_tables(context, &read, false)?;
+    authorize_read(context, table, "")
+}
+
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
     let is_vacuuming = context.is_vacuuming.load(Relaxed);
     check_application_tables(context, &request.action, is_vacuuming)?;
-    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    if let Some(flags) = authorize_schema_change(request)? {
+        if !is_vacuuming && created_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
+            return Err(RESERVED_NAME_MESSAGE);
+        }
+        context.add_flags(flags);
+        return Ok(Authorization::Allow);
+    }
     match request.action {
         AuthAction::Insert { table_name }
         | AuthAction::Delete { table_name }
@@ -67,55 +94,14 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             table_name,
             column_name,
         } => authorize_read(context, table_name, column_name)?,
-        AuthAction::Select | AuthAction::Recursive => {}
+        AuthAction::Select => context.add_flags(StatementFlags::SELECT),
+        AuthAction::Recursive => {}
         AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
         AuthAction::Pragma {
             pragma_name,
             pragma_value,
         } => return authorize_pragma(context, pragma_name, pragma_value),
-        AuthAction::CreateTable { .. }
-        | AuthAction::CreateIndex { .. }
-        | AuthAction::CreateTrigger { .. }
-        | AuthAction::CreateView { .. }
-        | AuthAction::CreateVtable { .. }
-            if request.database_name == Some("temp") =>
-        {
-            return Err(TEMP_UNSUPPORTED_MESSAGE);
-        }
-        AuthAction::CreateTable { .. } => {
-            context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY))
-        }
-        AuthAction::AlterTable { .. } => {
-            context.add_flags(StatementFlags::ADDS_FOREIGN_KEY.union(StatementFlags::ALTER_TABLE));
-            context.add_flags(unsplittable_ddl);
-        }
-        AuthAction::Analyze { .. } => {
-            context.add_flags(StatementFlags::STATISTICS);
-            context.add_flags(unsplittable_ddl);
-        }
         AuthAction::DropTable { table_name } => return Ok(authorize_drop_table(context, table_name)),
-        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
-            return Err(UNSUPPORTED_MODULE_MESSAGE);
-        }
-        AuthAction::CreateView { .. } => {
-            context.add_flags(unsplittable_ddl.union(StatementFlags::CREATE_VIEW));
-        }
-        AuthAction::CreateIndex { .. }
-        | AuthAction::CreateTrigger { .. }
-        | AuthAction::CreateVtable { .. }
-        | AuthAction::DropIndex { .. }
-        | AuthAction::DropTrigger { .. }
-        | AuthAction::DropView { .. }
-        | AuthAction::DropVtable { .. }
-        | AuthAction::Reindex { .. } => context.add_flags(unsplittable_ddl),
-        AuthAction::CreateTempIndex { .. }
-        | AuthAction::CreateTempTable { .. }
-        | AuthAction::CreateTempTrigger { .. }
-        | AuthAction::CreateTempView { .. }
-        | AuthAction::DropTempIndex { .. }
-        | AuthAction::DropTempTable { .. }
-        | AuthAction::DropTempTrigger { .. }
-        | AuthAction::DropTempView { .. } => return Err(TEMP_UNSUPPORTED_MESSAGE),
         // VACUUM attaches an unnamed database and begins its own transaction.
         AuthAction::Attach { filename: "" } | AuthAction::Transaction { .. } if is_vacuuming => {}
         AuthAction::Transaction { operation } => return Ok(authorize_transaction(context, operation)),
@@ -127,6 +113,67 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
         _ => return Ok(Authorization::Deny),
     }
     Ok(Authorization::Allow)
+}
+
+/// Returns the flags of an action that changes the schema, or `None` for DROP TABLE and any other action.
+fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<StatementFlags>, &'static str> {
+    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    let is_temp = match request.action {
+        // For DROP COLUMN, SQLite passes the name of the column in place of the database.
+        AuthAction::AlterTable { database_name, .. } => database_name == "temp",
+        _ => request.database_name == Some("temp"),
+    };
+    let flags = match request.action {
+        AuthAction::CreateTempTrigger { .. } | AuthAction::CreateTempView { .. } => {
+            return Err(TEMP_UNSUPPORTED_MESSAGE);
+        }
+        AuthAction::CreateTrigger { .. } | AuthAction::CreateView { .. } | AuthAction::CreateVtable { .. }
+            if is_temp =>
+        {
+            return Err(TEMP_UNSUPPORTED_MESSAGE);
+        }
+        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
+            return Err(UNSUPPORTED_MODULE_MESSAGE);
+        }
+        AuthAction::CreateTable { .. } | AuthAction::CreateTempTable { .. } => {
+            StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY)
+        }
+        AuthAction::AlterTable { .. } => unsplittable_ddl
+            .union(StatementFlags::ADDS_FOREIGN_KEY)
+            .union(StatementFlags::ALTER_TABLE),
+        AuthAction::Analyze { .. } => unsplittable_ddl.union(StatementFlags::STATISTICS),
+        AuthAction::CreateView { .. } => unsplittable_ddl.union(StatementFlags::CREATE_VIEW),
+        AuthAction::CreateTrigger { .. } => unsplittable_ddl.union(StatementFlags::CREATE_TRIGGER),
+        AuthAction::CreateIndex { .. }
+        | AuthAction::CreateTempIndex { .. }
+        | AuthAction::CreateVtable { .. }
+        | AuthAction::DropIndex { .. }
+        | AuthAction::DropTempIndex { .. }
+        | AuthAction::DropTempTable { .. }
+        | AuthAction::DropTrigger { .. }
+        | AuthAction::DropView { .. }
+        | AuthAction::DropVtable { .. }
+        | AuthAction::Reindex { .. } => unsplittable_ddl,
+        _ => return Ok(None),
+    };
+    Ok(Some(if is_temp {
+        flags.union(StatementFlags::TEMP)
+    } else {
+        flags
+    }))
+}
+
+/// Returns the name of the table, view or index that an action creates. These objects share one namespace.
+fn created_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
+    match *action {
+        AuthAction::CreateTable { table_name: name }
+        | AuthAction::CreateTempTable { table_name: name }
+        | AuthAction::CreateVtable { table_name: name, .. }
+        | AuthAction::CreateView { view_name: name }
+        | AuthAction::CreateIndex { index_name: name, .. }
+        | AuthAction::CreateTempIndex { index_name: name, .. } => Some(name),
+        _ => None,
+    }
 }
 
 /// Returns the table that an action reads, modifies, creates or drops, or `None` for any other action. ANALYZE and
@@ -174,8 +221,13 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
         };
     }
     // Do not collect flags from the statements that a virtual table module prepares internally.
-    if !context.is_preparing.load(Relaxed) || context.is_shadow_table(table) {
+    let is_temp = request.database_name == Some("temp");
+    if !context.is_preparing.load(Relaxed) || !is_temp && context.is_shadow_table(table) {
         return Ok(());
+    }
+    // For `CREATE TRIGGER temp.name … ON main.t`, only the write to the schema table reveals the TEMP database.
+    if is_temp && context.has_flags(StatementFlags::CREATE_TRIGGER) {
+        return Err(TEMP_UNSUPPORTED_MESSAGE);
     }
     if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
         // A write to the schema table is the only action that SQLite reports for CREATE VIRTUAL TABLE IF NOT EXISTS
@@ -193,7 +245,6 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     // `changes()`, so only the statement's own writes set the `DML` flag.
     match (request.accessor, &request.action) {
         (None, _) => context.add_flags(StatementFlags::DML),
-        (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::TRIGGER_DELETES),
         (Some(_), _) => {}
     }
     Ok(())
@@ -354,6 +405,8 @@ enum PragmaForm {
 }
 
 const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
+const TIMEOUT_PRAGMA_MESSAGE: &str =
+    "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own in a session or a libSQL stream";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
 
@@ -438,6 +491,9 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
     if name == "wal_checkpoint" {
         return PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE);
     }
+    if name == "db_timeout" {
+        return PragmaDecision::Deny(TIMEOUT_PRAGMA_MESSAGE);
+    }
     if form == PragmaForm::Table {
         return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
     }
@@ -456,71 +512,34 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, parse_bool(value)),
+            Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
     }
 }
 
-/// Parses a boolean pragma argument like SQLite does.
-fn parse_bool(value: &str) -> bool {
-    let word = value.trim_matches(['\'', '"']).to_ascii_lowercase();
-    match word.parse::<i64>() {
-        Ok(number) => number != 0,
-        Err(_) => matches!(word.as_str(), "on" | "yes" | "true"),
-    }
-}
-
-/// A SQLite setting that affects statement results, and that a request can override for itself with a PRAGMA.
-///
-/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the PRAGMA
-/// until the end of the log entry, even if the SQL string that contains the PRAGMA is rolled back. See
-/// [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
-///
-/// Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic (invariant
-/// D3).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Setting {
-    CaseSensitiveLike,
-    ForeignKeys,
-    IgnoreCheckConstraints,
-    LegacyAlterTable,
-    RecursiveTriggers,
-}
-
 /// A bit set of enabled [`Setting`]s.
+///
+/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
+/// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
+/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
+/// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EnabledSettings(pub(crate) u8);
-
-impl Setting {
-    pub(crate) const ALL: [Self; 5] = [
-        Self::CaseSensitiveLike,
-        Self::ForeignKeys,
-        Self::IgnoreCheckConstraints,
-        Self::LegacyAlterTable,
-        Self::RecursiveTriggers,
-    ];
-
-    /// Returns the setting that `PRAGMA name` changes. `name` must be lowercase.
-    fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|setting| setting.name() == name)
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::CaseSensitiveLike => "case_sensitive_like",
-            Self::ForeignKeys => "foreign_keys",
-            Self::IgnoreCheckConstraints => "ignore_check_constraints",
-            Self::LegacyAlterTable => "legacy_alter_table",
-            Self::RecursiveTriggers => "recursive_triggers",
-        }
-    }
-}
 
 impl EnabledSettings {
     /// Returns whether `setting` is enabled.
     pub(crate) fn has(self, setting: Setting) -> bool {
         self.0 & 1 << setting as u8 != 0
+    }
+
+    /// Returns a copy with the settings that `session` has overridden.
+    pub(crate) fn overridden_by(self, session: &SessionContext) -> Self {
+        Setting::ALL.into_iter().fold(self, |settings, setting| {
+            session
+                .setting(setting.bit())
+                .map_or(settings, |on| settings.with(setting, on))
+        })
     }
 
     /// Returns a copy with `setting` enabled or disabled.

@@ -22,29 +22,29 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
-use std::time::Duration;
 
 use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use command::rows::CellRef;
-use command::{Position, entry, fault, sql};
-use parking_lot::Mutex;
-use rusqlite::{Connection, InterruptHandle};
+use command::{Position, entry, fault};
+use rusqlite::Connection;
 
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
+use crate::ffi::statement::to_sql_error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::ffi::{functions, vfs};
+use crate::ffi::{functions, savepoints, vfs};
+use crate::limits::{self, AllowedOn};
 use crate::open::{self, DatabaseOptions, SqlLimits};
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy, WalFile};
+use crate::write::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
 use crate::write::authorizer::{self, EnabledSettings, Setting};
-use crate::write::budget::STEPS_PER_TICK;
 use crate::write::changes::EncodedGroup;
 use crate::write::engine::{Engine, StatementFlags, WriterContext};
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
+use crate::write::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::write::script::{ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
@@ -106,10 +106,6 @@ impl DatabaseWriter {
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
             .map_err(Error::sqlite("read the page size"))?;
         let context = Arc::new(WriterContext::new(options));
-        context
-            .budget
-            .set_large_value_limit(page_bytes as u64, options.limits.large_value_bytes_max);
-        context.budget.set_time_limit(options.limits.entry_time_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
@@ -152,7 +148,7 @@ impl DatabaseWriter {
 
     /// Returns a handle that can interrupt the running statement from any thread.
     pub fn interrupt_handle(&self) -> Interrupt {
-        self.context.budget.interrupt.clone()
+        self.context.interrupt.clone()
     }
 
     /// Returns the `sqlite_quorlite` row, including uncommitted changes.
@@ -221,16 +217,66 @@ impl DatabaseWriter {
         }
     }
 
-    /// Begins a transaction.
+    /// Begins a transaction, after discarding any TEMP tables of the previous transaction.
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
+        connection::reset_spill_count(self.cached_connection.connection());
+        let engine = self.engine();
+        engine.close_temp_database()?;
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
-        let engine = self.engine();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         engine.apply_settings(self.settings)?;
-        engine.run_internal("BEGIN IMMEDIATE")
+        engine.run_internal("BEGIN IMMEDIATE")?;
+        if self.captures_changes() {
+            engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
+        }
+        Ok(())
+    }
+
+    /// Sets the memory that each subsequent write may use, in bytes.
+    pub fn set_memory_limit(&mut self, bytes_max: i64) {
+        self.limits.entry_memory_max = bytes_max;
+    }
+
+    /// Returns whether the current transaction has outgrown the page cache and written pages to the WAL.
+    pub fn is_large_transaction(&self) -> bool {
+        connection::has_spilled(self.cached_connection.connection())
+    }
+
+    /// Writes the remaining pages of a large transaction to the WAL, so that a full disk shows up now and not at
+    /// commit. A small transaction fits in the space that [`disk::reserve_free_space`] keeps free.
+    pub fn flush_large_transaction(&self) -> Result<(), Error> {
+        if !self.is_large_transaction() {
+            return Ok(());
+        }
+        self.engine().with_internal("write to the WAL", |cached_connection| {
+            cached_connection.connection().cache_flush().map_err(to_sql_error)
+        })
+    }
+
+    /// Prepares to commit or roll back a transaction after this thread has done other work.
+    pub fn resume(&self) {
+        disk::clear_failure();
+        disk::begin_transaction();
+    }
+
+    /// Returns the size of the database without its free pages, in bytes.
+    pub fn used_bytes(&self) -> Result<u64, Error> {
+        disk::clear_failure();
+        let pages = self
+            .engine()
+            .with_internal("measure the database", |cached_connection| {
+                let connection = cached_connection.connection();
+                let count = |name| {
+                    connection
+                        .pragma_query_value(None, name, |row| row.get::<_, i64>(0))
+                        .map_err(to_sql_error)
+                };
+                Ok(count("page_count")? - count("freelist_count")?)
+            })?;
+        Ok(pages.unsigned_abs() * self.page_bytes)
     }
 
     /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -253,6 +299,9 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        if let Some(session) = &request.session {
+            engine.apply_settings(self.settings.overridden_by(session))?;
+        }
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, || {
@@ -278,7 +327,8 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
-        let outcome = ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
         engine.apply_settings(self.settings)?;
         outcome
     }
@@ -313,7 +363,7 @@ impl DatabaseWriter {
                 }
                 Err(error) => {
                     effect_hash.add_error(error.primary_code());
-                    OutcomeKind::Error(error.message)
+                    OutcomeKind::Error(error)
                 }
             };
             outcomes.push(StatementResult::new(kind));
@@ -387,9 +437,10 @@ impl DatabaseWriter {
 
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
-    /// which would violate determinism (invariant D3).
+    /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables, because
+    /// they can be discarded only between transactions.
     pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction()
+        self.context.needs_own_transaction() || self.engine().has_temp_database()
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
@@ -435,6 +486,38 @@ impl DatabaseWriter {
         Ok(progress)
     }
 
+    /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe against
+    /// power loss, because SQLite fsyncs the new WAL header first.
+    pub fn limit_wal_file(&self, frames: u32) -> Result<(), Error> {
+        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+        self.engine()
+            .with_internal("limit the size of the WAL", |cached_connection| {
+                let connection = cached_connection.connection();
+                Ok(open::set_pragma(connection, "journal_size_limit", &bytes.to_string()))
+            })?
+    }
+
+    /// Commits a transaction that changes nothing. After a complete checkpoint, this restarts the WAL without waiting
+    /// for the next write. Must be called between batches.
+    pub fn restart_wal(&mut self) -> Result<(), Error> {
+        // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
+        let different = ReplicaState {
+            effect: !self.state.effect,
+            ..self.state.clone()
+        };
+        let committed = self.begin().and_then(|()| {
+            self.engine()
+                .with_internal("write sqlite_quorlite", |cached_connection| {
+                    system_tables::write_state(cached_connection, &different)
+                })?;
+            self.commit()
+        });
+        if !matches!(committed, Ok(Ok(()))) {
+            self.rollback()?;
+        }
+        committed.map(drop)
+    }
+
     /// Runs an internal statement. Any error is a node failure.
     pub(crate) fn run_internal(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
         self.engine().run_internal_with_values(sql, values)
@@ -478,6 +561,8 @@ impl DatabaseWriter {
     /// Runs VACUUM. The inner error is the statement's result.
     fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
+        // VACUUM would recreate the indexes of a table on a TEMP table with the same name.
+        engine.close_temp_database()?;
         self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
         let result = run_vacuum_statement(engine, sql);
@@ -498,6 +583,13 @@ impl DatabaseWriter {
 
 /// Runs `sql`, a VACUUM statement, to completion. Fails if `sql` contains more than one statement.
 fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
+    // SQLite evaluates the file name before it calls the authorizer, and that expression may never finish.
+    if sql::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
+        return Err(SqlError::with_code(
+            rusqlite::ffi::SQLITE_AUTH,
+            ATTACH_UNSUPPORTED_MESSAGE,
+        ));
+    }
     let (statement, _, tail) = engine.prepare(sql)?;
     if !tail.trim().is_empty() {
         return Err(SqlError::new(VACUUM_IN_TRANSACTION_MESSAGE));
@@ -539,6 +631,8 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
 pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
+    savepoints::install(connection, context)?;
+    limits::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {
@@ -547,89 +641,6 @@ pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Write
         .map_err(Error::sqlite("set the authorizer"))?;
     let shared = Arc::clone(context);
     connection
-        .progress_handler(STEPS_PER_TICK, Some(move || shared.budget.charge_tick()))
+        .progress_handler(STEPS_PER_POLL, Some(move || shared.interrupt.on_progress()))
         .map_err(Error::sqlite("set the progress handler"))
-}
-
-/// A handle that interrupts a writer's running statement, either on request from another thread or after a given number
-/// of progress handler calls. The handle is cheap to clone.
-///
-/// The caller must roll back the interrupted entry, because the point of interruption differs between replicas.
-///
-/// Only user statements are interrupted, because a failure of an internal statement would stop the node.
-#[derive(Clone, Default)]
-pub struct Interrupt {
-    state: Arc<InterruptState>,
-}
-
-#[derive(Default)]
-struct InterruptState {
-    is_requested: AtomicBool,
-    /// Number of [`Interrupt::poll`] calls until `is_requested` is set, or 0 if disabled.
-    polls_left: AtomicU32,
-    /// [`Interrupt::entry_time_max`] in microseconds, or 0 for no limit.
-    entry_us_max: AtomicU64,
-    /// The interrupt handle of the writer's connection. Present only while a user statement is running.
-    running_connection: Mutex<Option<InterruptHandle>>,
-}
-
-impl Interrupt {
-    /// Interrupts the running statement, and every later statement until [`Self::clear`] is called.
-    pub fn request(&self) {
-        self.state.is_requested.store(true, Relaxed);
-        if let Some(handle) = &*self.state.running_connection.lock() {
-            handle.interrupt();
-        }
-    }
-
-    /// Clears the interrupt request, so that statements can run again.
-    pub fn clear(&self) {
-        self.state.is_requested.store(false, Relaxed);
-    }
-
-    /// Returns whether an interrupt is pending.
-    pub fn is_requested(&self) -> bool {
-        self.state.is_requested.load(Relaxed)
-    }
-
-    /// Requests an interrupt after `polls` more calls to [`Self::poll`]. Passing 0 cancels the countdown.
-    pub fn request_after(&self, polls: u32) {
-        self.state.polls_left.store(polls, Relaxed);
-    }
-
-    /// Advances the countdown of [`Self::request_after`] and returns whether an interrupt is pending.
-    ///
-    /// The progress handler calls this method periodically. `sqlite3_interrupt` alone is not enough, because SQLite
-    /// ignores an interrupt that arrives just before a statement's first step.
-    pub fn poll(&self) -> bool {
-        match self.state.polls_left.load(Relaxed) {
-            0 => {}
-            1 => self.state.is_requested.store(true, Relaxed),
-            left => self.state.polls_left.store(left - 1, Relaxed),
-        }
-        self.is_requested()
-    }
-
-    /// Returns how long the current entry may run before the leader skips it. Returns `None` if no user statement is
-    /// running, or if the running statement has no time limit, e.g. CREATE INDEX or a statement in an SQL dump.
-    pub fn entry_time_max(&self) -> Option<Duration> {
-        let us = self.state.entry_us_max.load(Relaxed);
-        (us > 0).then(|| Duration::from_micros(us))
-    }
-
-    /// Sets [`Self::entry_time_max`] in microseconds. 0 means no limit.
-    pub(crate) fn set_entry_us_max(&self, us: u64) {
-        self.state.entry_us_max.store(us, Relaxed);
-    }
-
-    /// Allows [`Self::request`] to interrupt `connection`, which is about to run a user statement.
-    pub(crate) fn attach(&self, connection: &Connection) {
-        *self.state.running_connection.lock() = Some(connection.get_interrupt_handle());
-    }
-
-    /// Detaches the connection from this handle. The connection receives no further interrupts once this method has
-    /// returned.
-    pub(crate) fn detach(&self) {
-        *self.state.running_connection.lock() = None;
-    }
 }

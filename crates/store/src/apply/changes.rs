@@ -522,7 +522,8 @@ impl ChangeWriter {
         if let Some(file) = &self.file
             && self.written > committed
         {
-            if let Err(error) = file.set_len(committed) {
+            // Another entry can commit at the same index, so a power loss must not bring the old changes back.
+            if let Err(error) = file.set_len(committed).and_then(|()| file.sync_data()) {
                 warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
             }
@@ -648,8 +649,7 @@ impl Applier {
     pub(super) fn collect_changes(&mut self, next: u64) {
         let Some(open) = &self.open else { return };
         let Some(changes) = &mut self.changes else {
-            // There is no change log during point-in-time recovery, so discard the changes. Capture itself stays
-            // enabled, because writes must take the same number of VM steps as they did in the cluster.
+            // There is no change log during point-in-time recovery, so discard the changes.
             open.writer.take_changes(next, |_| Ok(())).ok();
             return;
         };
@@ -698,6 +698,7 @@ impl Applier {
     /// changes would not expire on an idle node.
     pub(crate) fn rotate_change_log_if_old(&mut self, now_us: i64) {
         if let Some(changes) = &mut self.changes
+            && self.open_batch.is_none()
             && let Some(last) = changes.log.segment_to_rotate(now_us)
             && let Err(error) = changes.begin_segment(Some(last), last.through, now_us)
         {

@@ -292,10 +292,8 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
                 blocked_index: progress.apply_wait.blocked_index(),
                 delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
                 wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
-                last_leader_term: match Arc::strong_count(&progress.proposers) {
-                    1 => progress.last_leader_term.load(Ordering::Relaxed),
-                    _ => u64::MAX,
-                },
+                entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
+                request_crashes: progress.crash_guard.request_crashes(),
                 ..progress.health.report()
             };
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
@@ -418,20 +416,6 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: Peer, ind
     false
 }
 
-/// Fetches the health reports of `peers` concurrently, over new connections. Returns each peer's name with its report,
-/// or with `None` if it did not respond.
-pub(crate) async fn fetch_health_reports(
-    raft_node: &RaftNode,
-    peers: Vec<Peer>,
-) -> Vec<(String, Option<HealthReport>)> {
-    let requests = peers.into_iter().map(|peer| async move {
-        let name = peer.name.clone();
-        let response = fetch_state_hashes(&mut ControlClient::new(raft_node.dialer.clone(), peer)).await;
-        (name, response.ok().map(HealthReport::from))
-    });
-    join_all(requests).await
-}
-
 impl From<StateHashesResponse> for HealthReport {
     fn from(response: StateHashesResponse) -> Self {
         let state_hash = |message: &StateHashMessage| {
@@ -456,11 +440,13 @@ impl From<StateHashesResponse> for HealthReport {
             source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
             clock_offset_us: None,
             extensions: response.extensions.map(|set| set.extensions),
+            sqlite_version: response.sqlite_version,
             applied: response.applied,
             blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
             delivered: response.delivered,
             wants_changes: response.wants_changes,
-            last_leader_term: response.last_leader_term,
+            entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
+            request_crashes: response.request_crashes,
         }
     }
 }
@@ -487,12 +473,14 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         quarantines: report.quarantines.0,
         last_quarantine: report.quarantines.1,
         source: report.source.map_or(0, |source| source.0),
+        sqlite_version: report.sqlite_version,
         applied: report.applied,
         clock_us,
         extensions: report.extensions.map(|extensions| ExtensionSet { extensions }),
         blocked_index: report.blocked_index.unwrap_or(0),
         delivered: report.delivered,
         wants_changes: report.wants_changes,
-        last_leader_term: report.last_leader_term,
+        entry_memory_max: Some(report.entry_memory_max),
+        request_crashes: report.request_crashes,
     }
 }

@@ -240,7 +240,7 @@ impl Grammar {
     ///
     /// The PRAGMA never allows orphaned rows, i.e. rows that violate a foreign key, because SQLite's later handling of
     /// such rows depends on what else is in the transaction. It also never enables recursive triggers, because plain
-    /// SQLite has no step budget to stop infinite recursion.
+    /// SQLite has no timeout to stop infinite recursion.
     fn generate_setting_pragma(&mut self) -> String {
         self.record_kind("setting");
         let on = *self.rng.pick(&["ON", "OFF"]);
@@ -399,7 +399,7 @@ impl Grammar {
             0 => "INSERT INTO nowhere VALUES(1)".to_owned(),
             1 => format!("UPDATE {table} SET no_column = {small}"),
             2 => "this is no statement".to_owned(),
-            3 => "CREATE TEMP TABLE passing(x)".to_owned(),
+            3 => "CREATE TEMP VIEW passing AS SELECT 1".to_owned(),
             4 => "BEGIN".to_owned(),
             5 => "SAVEPOINT mine".to_owned(),
             6 => "ATTACH ':memory:' AS other".to_owned(),

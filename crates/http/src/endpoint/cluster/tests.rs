@@ -91,7 +91,6 @@ async fn endpoints_report_a_missing_leader() {
         (Method::GET, "/leader", "", 503),
         (Method::POST, "/leader?wait", "", 503),
         (Method::POST, "/leader", "", OK),
-        (Method::POST, "/quorlite/skip?index=1", "", 503),
         (Method::POST, "/quorlite/verify", "", 503),
         (Method::GET, "/db/backup", "", 503),
         (Method::GET, "/db/backup?redirect", "", 500),
@@ -161,22 +160,6 @@ async fn operator_endpoints_on_a_single_node_succeed_or_explain_the_rejection() 
     assert_eq!(
         now,
         serde_json::json!({"foreign_keys": true, "auto_backups": false, "changes": false})
-    );
-    let late = server.post("/quorlite/skip?index=1", "").await;
-    assert_eq!(late.status, 409);
-    assert!(
-        late.body.starts_with("entry 1 has already been applied"),
-        "{}",
-        late.body
-    );
-    assert_eq!(server.post("/quorlite/skip?index=last", "").await.status, 400);
-    assert_eq!(server.post("/quorlite/retry", "").await.status, 400);
-    let not_blocked = server.post("/quorlite/retry?index=1", "").await;
-    assert_eq!(not_blocked.status, 409);
-    assert!(
-        not_blocked.body.starts_with("entry 1 is not blocked on this node"),
-        "{}",
-        not_blocked.body
     );
     let rejected = server.post("/quorlite/resync", "").await;
     assert_eq!(

@@ -66,6 +66,7 @@ fn single_row_insert_is_encoded_as_one_message() {
 fn an_entry_with_several_messages_has_numbered_parts() {
     let view = ChangeView {
         tables: Box::new(|table| table == "orders"),
+        is_filtered: true,
         includes_schema: true,
         row_ids_only: true,
     };
@@ -126,5 +127,24 @@ fn messages_fit_in_the_estimated_memory() {
             let bytes: usize = feed.encode_group(&group).iter().map(|message| message.json.len()).sum();
             assert!(2 * bytes <= feed.view.output_bytes(&group), "{bytes}");
         }
+    }
+}
+
+#[test]
+fn client_without_schema_changes_is_reset_when_its_table_is_redefined() {
+    for (includes_schema, table, count) in [(false, 0, 1), (false, 1, 0), (true, 0, 0)] {
+        let mut feed = FeedEncoder::new(ChangeView {
+            tables: Box::new(|table| table == "orders"),
+            is_filtered: true,
+            includes_schema,
+            row_ids_only: false,
+        });
+        let change = Change {
+            kind: ChangeKind::Redefined.into(),
+            table,
+            ..Change::default()
+        };
+        let expected = vec![(r#"{"reset":812}"#.to_owned(), Some(812)); count];
+        assert_eq!(encode_messages(&mut feed, &make_group(vec![change], false)), expected);
     }
 }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use CellRef::{Blob, Integer, Null, Real, Text};
+use command::error::SqlError;
 use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 
@@ -17,6 +18,7 @@ const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     qualify_columns: false,
     raft_index: false,
     stored_dates: false,
+    stored_values: false,
 };
 
 const ASSOCIATIVE_STYLE: ResponseStyle = ResponseStyle {
@@ -235,22 +237,22 @@ fn encodes_failed_statements() {
         let mut results = ResultsWriter::new(style, shape);
         assert!(
             results
-                .end(ResultEnd::Failed("no such table: pets".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("no such table: pets")), Duration::ZERO)
                 .is_continue()
         );
         finish_to_string(results, &ResponseTail::default())
     };
     assert_eq!(
         encode_failure(PLAIN_STYLE, ElementShape::Query),
-        r#"{"results":[{"error":"no such table: pets"}]}"#
+        r#"{"results":[{"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
     );
     assert_eq!(
         encode_failure(ASSOCIATIVE_STYLE, ElementShape::Query),
-        r#"{"results":[{"rows":[],"error":"no such table: pets"}]}"#
+        r#"{"results":[{"rows":[],"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
     );
     assert_eq!(
         encode_failure(ASSOCIATIVE_STYLE, ElementShape::Mixed),
-        r#"{"results":[{"error":"no such table: pets"}]}"#
+        r#"{"results":[{"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
     );
 }
 
@@ -259,11 +261,11 @@ fn failure_before_any_output_is_sent_leaves_only_the_error() {
     for (style, expected) in [
         (
             PLAIN_STYLE,
-            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]]},{"error":"broke"}]}"#,
+            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]]},{"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
         ),
         (
             ASSOCIATIVE_STYLE,
-            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}]},{"rows":[],"error":"broke"}]}"#,
+            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}]},{"rows":[],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
         ),
     ] {
         let mut results = ResultsWriter::new(style, ElementShape::Query);
@@ -272,7 +274,7 @@ fn failure_before_any_output_is_sent_leaves_only_the_error() {
         assert!(results.row(&[Integer(2)]).is_continue());
         assert!(
             results
-                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("broke")), Duration::ZERO)
                 .is_continue()
         );
         assert_eq!(finish_to_string(results, &ResponseTail::default()), expected);
@@ -334,11 +336,11 @@ fn zero_counters_are_omitted_from_write_results() {
         make_write_result(1, 0),
         make_write_result(0, 3),
         make_write_result(-5, 1),
-        make_result(OutcomeKind::Error("UNIQUE constraint failed: pet.id".to_owned())),
+        make_result(OutcomeKind::Error(SqlError::new("UNIQUE constraint failed: pet.id"))),
     ];
     assert_eq!(
         encode_reply(PLAIN_STYLE, outcomes, &ResponseTail::default()),
-        r#"{"results":[{},{"last_insert_id":1,"rows_affected":1},{"last_insert_id":1},{"rows_affected":3},{"last_insert_id":-5,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#
+        r#"{"results":[{},{"last_insert_id":1,"rows_affected":1},{"last_insert_id":1},{"rows_affected":3},{"last_insert_id":-5,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id","sqlite_code":"SQLITE_ERROR"}]}"#
     );
 }
 
@@ -357,11 +359,11 @@ fn encodes_a_mixed_request_in_associative_form() {
     let outcomes = vec![
         make_write_result(3, 1),
         make_result(OutcomeKind::Rows(rows)),
-        make_result(OutcomeKind::Error("no such table: nowhere".to_owned())),
+        make_result(OutcomeKind::Error(SqlError::new("no such table: nowhere"))),
     ];
     assert_eq!(
         encode_reply(ASSOCIATIVE_STYLE, outcomes, &ResponseTail::default()),
-        r#"{"results":[{"last_insert_id":3,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
+        r#"{"results":[{"last_insert_id":3,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere","sqlite_code":"SQLITE_ERROR"}]}"#
     );
 }
 
@@ -373,7 +375,7 @@ fn failed_result_set_in_write_reply_contains_only_the_error() {
         rows: vec![Row {
             cells: vec![Cell { value: None }],
         }],
-        error: Some("integer overflow".to_owned()),
+        error: Some(SqlError::new("integer overflow")),
     };
     assert_eq!(
         encode_reply(
@@ -381,7 +383,7 @@ fn failed_result_set_in_write_reply_contains_only_the_error() {
             vec![make_result(OutcomeKind::Rows(rows))],
             &ResponseTail::default()
         ),
-        r#"{"results":[{"rows":[],"error":"integer overflow"}]}"#
+        r#"{"results":[{"rows":[],"error":"integer overflow","sqlite_code":"SQLITE_ERROR"}]}"#
     );
 }
 
@@ -528,11 +530,11 @@ fn failure_after_rows_are_sent_closes_the_arrays() {
     for (style, expected) in [
         (
             PLAIN_STYLE,
-            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"broke"}]}"#,
+            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
         ),
         (
             ASSOCIATIVE_STYLE,
-            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}],"error":"broke"}]}"#,
+            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
         ),
     ] {
         let mut results = make_eager_sink(style);
@@ -540,7 +542,7 @@ fn failure_after_rows_are_sent_closes_the_arrays() {
         assert!(results.row(&[Integer(1)]).is_continue());
         assert!(
             results
-                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed(SqlError::new("broke")), Duration::ZERO)
                 .is_continue()
         );
         assert_eq!(concatenate_chunks(results), expected);

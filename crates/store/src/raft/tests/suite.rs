@@ -115,12 +115,13 @@ impl Fixture {
         let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
         let databases = Arc::new(Databases::open(&config, Runner::Inline).expect("a new database"));
         let applier = Applier::open(&databases.path(), databases.options()).expect("a writer");
-        let executor = Executor::start(applier, Runner::Threads, None).expect("a thread");
+        let executor = Executor::start(applier, Runner::Threads).expect("a thread");
         let progress = Arc::new(NodeProgress::new(
             ReplicaHealth::default(),
             Arc::new(tests::FrozenClock),
+            Arc::default(),
         ));
-        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default(), 0, Arc::default());
+        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default());
         let entry_source = EntrySource {
             id: NodeId(1),
             log: log.clone(),

@@ -1,0 +1,188 @@
+//! Tests interactive transactions on a single-node cluster.
+
+use std::time::Duration;
+
+use command::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
+
+use super::{BeginTransaction, SessionMode, TransactionToken};
+use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
+
+const INSERT_SQL: &str = "INSERT INTO t VALUES(1)";
+const COUNT_SQL: &str = "SELECT count(*) FROM t";
+
+/// A single-node cluster with one empty table, and the caller that sends requests to it.
+struct Client {
+    node: SingleNode,
+    caller: Caller,
+}
+
+impl Client {
+    async fn start(options: ServiceOptions) -> Self {
+        let client = Self {
+            node: SingleNode::start(Service::new(options)).await,
+            caller: Caller::internal(TEST_TIMEOUT),
+        };
+        client.execute_autocommit("CREATE TABLE t(a)").await;
+        client
+    }
+
+    fn service(&self) -> &Service {
+        &self.node.service
+    }
+
+    async fn execute_autocommit(&self, sql: &str) {
+        let sql = SqlRequest {
+            statements: vec![Statement::new(sql)],
+            ..SqlRequest::default()
+        };
+        let served = self.service().execute(&self.caller, sql).await.unwrap();
+        assert_eq!(served.response.error, None);
+    }
+
+    async fn begin(&self, mode: SessionMode) -> TransactionToken {
+        let begun = self.service().begin(&self.caller, BeginTransaction::new(mode)).await;
+        begun.unwrap().response.token.unwrap()
+    }
+
+    /// Runs one statement in a transaction, and returns its result.
+    async fn run_statement(&self, token: TransactionToken, sql: &str) -> Result<StatementResult, Error> {
+        let statements = vec![Statement::new(sql)];
+        let ran = self
+            .service()
+            .transact(&self.caller, token, statements, RequestKind::Request, 0);
+        ran.await.map(|served| served.response.results[0].clone())
+    }
+
+    async fn commit(&self, token: TransactionToken) -> Result<u64, FailureKind> {
+        let committed = self.service().commit(&self.caller, token).await;
+        committed
+            .map(|served| served.response.index)
+            .map_err(|error| error.kind())
+    }
+
+    /// Returns the number of rows visible to other clients.
+    async fn count_committed_rows(&self) -> i64 {
+        let token = self.begin(SessionMode::Read).await;
+        let result = self.run_statement(token, COUNT_SQL).await.unwrap();
+        self.service().rollback(&self.caller, token).await.unwrap();
+        first_integer(&result)
+    }
+}
+
+fn first_integer(result: &StatementResult) -> i64 {
+    let Some(OutcomeKind::Rows(rows)) = &result.kind else {
+        panic!("{result:?}")
+    };
+    match rows.rows[0].cells[0].value {
+        Some(Value::Integer(value)) => value,
+        _ => panic!("{rows:?}"),
+    }
+}
+
+#[test]
+fn token_round_trips_through_text() {
+    let token = TransactionToken {
+        node: 7,
+        high: u64::MAX,
+        low: 1,
+        since_index: 300,
+    };
+    assert_eq!(token.to_string().parse(), Ok(token));
+    for text in ["", "x", &token.to_string()[..48], "é".repeat(40).as_str()] {
+        assert!(text.parse::<TransactionToken>().is_err(), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn changes_are_visible_only_after_commit() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
+    assert_eq!(first_integer(&client.run_statement(token, COUNT_SQL).await.unwrap()), 1);
+    assert_eq!(client.count_committed_rows().await, 0);
+    let index = client.commit(token).await.unwrap();
+    assert_eq!(client.count_committed_rows().await, 1);
+    // Retry the COMMIT, as a client would after losing the response.
+    assert_eq!(client.commit(token).await, Ok(index));
+    let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
+    assert_eq!(error.kind(), FailureKind::TransactionCommitted);
+    assert_eq!(client.count_committed_rows().await, 1);
+}
+
+#[tokio::test]
+async fn commit_conflicts_if_another_client_changed_rows_it_read() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Concurrent).await;
+    client
+        .run_statement(token, "INSERT INTO t SELECT count(*) FROM t")
+        .await
+        .unwrap();
+    client.execute_autocommit(INSERT_SQL).await;
+    assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
+    assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
+    client.service().rollback(&client.caller, token).await.unwrap();
+    assert_eq!(client.count_committed_rows().await, 1);
+    let counts = client.service().sessions().counts();
+    assert_eq!((counts.open, counts.conflicts, counts.committed), (0, 1, 0));
+}
+
+#[tokio::test]
+async fn transaction_is_aborted_after_owner_restarts() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Deferred).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
+    // Simulate a restart by removing the node's open transactions. The outcome can then be determined only through the
+    // log.
+    client.service().sessions().lock_table().open.clear();
+    let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
+    assert_eq!(error.kind(), FailureKind::TransactionAborted);
+    assert_eq!(client.commit(token).await, Err(FailureKind::TransactionAborted));
+    client.service().rollback(&client.caller, token).await.unwrap();
+    assert_eq!(client.count_committed_rows().await, 0);
+}
+
+#[tokio::test]
+async fn rollback_after_commit_fails() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
+    client.commit(token).await.unwrap();
+    let error = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(error.to_string().contains("already committed"), "{error}");
+    // Simulate a restart by clearing the node's cached outcomes. The outcome can then be determined only through the
+    // log.
+    client.service().sessions().lock_table().ended.clear();
+    let error = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(error.to_string().contains("already committed"), "{error}");
+    assert_eq!(client.count_committed_rows().await, 1);
+}
+
+#[tokio::test]
+async fn idle_transaction_is_aborted() {
+    let client = Client::start(ServiceOptions {
+        transaction_idle_timeout: Duration::from_millis(1),
+        ..test_options()
+    })
+    .await;
+    let token = client.begin(SessionMode::Deferred).await;
+    let aborted = async {
+        while client.service().sessions().counts().aborted == 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, aborted).await.unwrap();
+    let error = client.run_statement(token, COUNT_SQL).await.unwrap_err();
+    assert!(error.to_string().contains("idle for 1ms"), "{error}");
+}
+
+#[tokio::test]
+async fn last_select_returns_rows_despite_trailing_comment() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    let result = client
+        .run_statement(token, "SELECT 1; SELECT 7; -- seven")
+        .await
+        .unwrap();
+    assert_eq!(first_integer(&result), 7);
+}

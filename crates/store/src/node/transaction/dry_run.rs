@@ -1,0 +1,40 @@
+//! Dry runs of write requests. A dry run takes no lock and appends nothing to the log, so any node can serve it.
+
+use std::time::Duration;
+
+use command::request::{SessionCounters, WriteReply, WriteRequest};
+use sqlite::ForkError;
+use tokio::time::Instant;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::node::transaction::TransactionMode;
+
+const SNAPSHOT_RELEASED_REASON: &str = "the dry run had to give up its snapshot, because concurrent writes filled the \
+     WAL or the node is replacing its database or stopping; try again when there are fewer writes";
+
+impl Node {
+    /// Executes `request` in a fork that contains every acknowledged write, and discards the changes. `timeout` limits
+    /// the wait for those writes, and `execution_time_max` limits the execution. Dropping the future cancels it.
+    ///
+    /// # Errors
+    ///
+    /// Returns the errors of a linearizable read, or [`Error::TransactionAborted`] if the execution did not finish.
+    pub async fn dry_run(
+        &self,
+        request: WriteRequest,
+        timeout: Duration,
+        execution_time_max: Duration,
+    ) -> Result<WriteReply, Error> {
+        let counters = SessionCounters::default();
+        let mut transaction = (self.begin_transaction(TransactionMode::Concurrent, counters, timeout)).await?;
+        let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
+        let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
+            fork.dry_run(&request).map_err(|error| match error {
+                ForkError::Aborted => SNAPSHOT_RELEASED_REASON.to_owned(),
+                error => error.to_string(),
+            })
+        });
+        executed.await
+    }
+}
