@@ -369,6 +369,15 @@ fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
     bob.wait_for_log("no machine is running the application");
     ada.start(&[]);
     assert!(ada.wait_for_exit().1.contains("--import"));
+    // The application was killed either during its commit or, if a background write failed first, before the commit.
+    // Leave a hot journal in both cases.
+    let crash = "import os, sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.execute('PRAGMA synchronous=OFF'); \
+                 db.execute('INSERT INTO note VALUES(1)'); os._exit(0)";
+    let crashed = Command::new("python3")
+        .args(["-c", crash])
+        .arg(ada.dir.join("notes.db"))
+        .status();
+    assert!(crashed.unwrap().success());
     ada.start(&["--import"]);
     let (_, text) = ada.wait_for_exit();
     assert!(text.contains("was not closed cleanly"), "{text}");
