@@ -12,9 +12,11 @@ mod oracle;
 
 use std::fmt::Write as _;
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::process::Command;
 
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use self::client::{Client, FRONT_ENDS};
@@ -43,7 +45,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "`BEGIN READONLY` and `BEGIN CONCURRENT` are accepted",
-        "the oracle uses BEGIN, with `PRAGMA query_only` for a read-only transaction",
+        "the oracle uses BEGIN, and in a read-only transaction it runs only what SQLite reports as read-only",
     ),
     (
         "A TEMP object lasts until the end of its transaction",
@@ -138,44 +140,58 @@ async fn assert_same_content(node: &TestServer, oracle: &Oracle, history: &str) 
 async fn interleaved_sessions_behave_like_sqlite_connections() {
     // The test must not fail because of an election, however slow the machine is.
     let cluster = TestCluster::form_with(&["-raft-heartbeat-timeout=10s", "-raft-election-timeout=10s"]).await;
+    let mut failed_seeds = Vec::new();
     for seed in seeds() {
-        let mut generator = Generator::new(seed);
-        let mut oracle = reset(&cluster.nodes[0]).await;
-        let mut history = format!("seed {seed}\n");
-        let mut clients = Vec::new();
-        for position in 0..3 {
-            let front_end = FRONT_ENDS[(usize::try_from(seed).unwrap() + position) % FRONT_ENDS.len()];
-            clients.push(Client::connect(front_end, generator.pick(&cluster.nodes)).await);
-            oracle.connect(front_end.is_libsql());
+        if AssertUnwindSafe(compare_sessions(&cluster, seed))
+            .catch_unwind()
+            .await
+            .is_err()
+        {
+            failed_seeds.push(seed);
         }
-        for step in 0..STEPS_PER_SEED + clients.len() {
-            let (id, action) = match step.checked_sub(STEPS_PER_SEED) {
-                Some(id) => (id, Action::Execute(Statement::plain("ROLLBACK"))),
-                None => {
-                    let id = generator.below(clients.len());
-                    let constraints = Constraints {
-                        front_end: clients[id].front_end,
-                        is_autocommit: oracle.is_autocommit(id),
-                        may_write: oracle.may_write(id),
-                    };
-                    (id, generator.next_action(&constraints))
-                }
-            };
-            let client = &mut clients[id];
-            let node = generator.below(cluster.nodes.len());
-            writeln!(history, "client {id} ({:?}, node {node}): {action:?}", client.front_end).unwrap();
-            let mut expected = oracle.run(id, &action);
-            let actual = client.run(&cluster.nodes[node], &action).await;
-            client.front_end.hide_unreported(&mut expected);
-            assert_eq!(actual, expected, "{history}");
-            if let Some(is_autocommit) = client.is_autocommit(&cluster.nodes[node]).await {
-                assert_eq!(is_autocommit, oracle.is_autocommit(id), "autocommit\n{history}");
-            } else if oracle.is_autocommit(id) {
-                client.forget_transaction();
-            }
-        }
-        assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
     }
+    assert!(failed_seeds.is_empty(), "failed seeds: {failed_seeds:?}");
+}
+
+/// Runs the three sessions of `seed`, and panics at the first difference.
+async fn compare_sessions(cluster: &TestCluster, seed: u64) {
+    let mut generator = Generator::new(seed);
+    let mut oracle = reset(&cluster.nodes[0]).await;
+    let mut history = format!("seed {seed}\n");
+    let mut clients = Vec::new();
+    for position in 0..3 {
+        let front_end = FRONT_ENDS[(usize::try_from(seed).unwrap() + position) % FRONT_ENDS.len()];
+        clients.push(Client::connect(front_end, generator.pick(&cluster.nodes)).await);
+        oracle.connect(front_end.is_libsql());
+    }
+    for step in 0..STEPS_PER_SEED + clients.len() {
+        let (id, action) = match step.checked_sub(STEPS_PER_SEED) {
+            Some(id) if oracle.is_autocommit(id) => continue,
+            Some(id) => (id, Action::Execute(Statement::plain("ROLLBACK"))),
+            None => {
+                let id = generator.below(clients.len());
+                let constraints = Constraints {
+                    front_end: clients[id].front_end,
+                    is_autocommit: oracle.is_autocommit(id),
+                    may_write: oracle.may_write(id),
+                };
+                (id, generator.next_action(&constraints))
+            }
+        };
+        let client = &mut clients[id];
+        let node = generator.below(cluster.nodes.len());
+        writeln!(history, "client {id} ({:?}, node {node}): {action:?}", client.front_end).unwrap();
+        let mut expected = oracle.run(id, &action);
+        let actual = client.run(&cluster.nodes[node], &action).await;
+        client.front_end.hide_unreported(&mut expected);
+        assert_eq!(actual, expected, "{history}");
+        if let Some(is_autocommit) = client.is_autocommit(&cluster.nodes[node]).await {
+            assert_eq!(is_autocommit, oracle.is_autocommit(id), "autocommit\n{history}");
+        } else if oracle.is_autocommit(id) {
+            client.forget_transaction();
+        }
+    }
+    assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
 }
 
 /// Like `sqlite3 -bail`, the shell stops at the first error and rolls back an open transaction. Each seed therefore

@@ -154,7 +154,9 @@ impl Generator {
         match (self.below(20), constraints.is_autocommit) {
             (0 | 1, true) => Action::Begin(self.choose(modes)),
             (0, false) if has_session => Action::Begin(""),
-            (2, true) | (1..=3, false) => Action::Execute(self.expand(&[ENDS], Effect::None)),
+            // Without a session, only the writer can tell that no transaction is open.
+            (2, true) if has_session || constraints.may_write => Action::Execute(self.expand(&[ENDS], Effect::None)),
+            (1..=3, false) => Action::Execute(self.expand(&[ENDS], Effect::None)),
             (3, true) if has_session => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
             (4..=6, false) => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
             (4 | 5, true) => self.next_batch(constraints, modes),

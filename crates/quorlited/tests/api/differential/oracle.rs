@@ -25,6 +25,7 @@ struct OracleClient {
     connection: Connection,
     /// The value of [`Oracle::version`] when the open transaction took its snapshot.
     snapshot: Option<u64>,
+    is_read_only: bool,
 }
 
 impl Oracle {
@@ -52,6 +53,7 @@ impl Oracle {
         self.clients.push(OracleClient {
             connection,
             snapshot: None,
+            is_read_only: false,
         });
         self.clients.len() - 1
     }
@@ -89,9 +91,7 @@ impl Oracle {
         let takes_lock = ["IMMEDIATE", "EXCLUSIVE"].contains(&mode);
         let connection = &self.clients[id].connection;
         let begun = connection.execute_batch(&format!("BEGIN {}", if takes_lock { mode } else { "" }));
-        if mode == "READONLY" {
-            connection.execute_batch("PRAGMA query_only=ON").unwrap();
-        }
+        self.clients[id].is_read_only |= mode == "READONLY";
         if takes_lock {
             self.writer = Some(id);
         }
@@ -103,7 +103,22 @@ impl Oracle {
         if client.snapshot.is_none() {
             client.connection.execute_batch(REFRESH).unwrap();
         }
-        let observed = run_statement(&client.connection, statement).unwrap_or_else(|error| observe_error(&error));
+        let is_write = || {
+            client
+                .connection
+                .prepare(&statement.sql)
+                .is_ok_and(|prepared| !prepared.readonly())
+        };
+        let result = if client.is_read_only && is_write() {
+            let message = "attempt to write a readonly database".to_owned();
+            Err(rusqlite::Error::SqliteFailure(
+                ffi::Error::new(ffi::SQLITE_READONLY),
+                Some(message),
+            ))
+        } else {
+            run_statement(&client.connection, statement)
+        };
+        let observed = result.unwrap_or_else(|error| observe_error(&error));
         if statement.effect != Effect::None {
             self.writer = Some(id);
         }
@@ -114,8 +129,7 @@ impl Oracle {
                 client.snapshot = Some(self.version);
             }
         } else {
-            client.snapshot = None;
-            client.connection.execute_batch("PRAGMA query_only=OFF").unwrap();
+            (client.snapshot, client.is_read_only) = (None, false);
             if self.writer.take_if(|writer| *writer == id).is_some() {
                 self.version += 1;
             }
