@@ -140,21 +140,20 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
         let response = execute_sql(first, sql).await;
         assert!(!response.contains("error"), "{sql}: {response}");
     }
-    let lengths: Vec<String> = (0..40)
-        .map(|number| format!("length(group_concat(x,'{number}'))"))
-        .collect();
     let mut writes = deeply_nested_views();
     writes.push("INSERT INTO zz SELECT a FROM z60".to_owned());
-    writes.push(format!("INSERT INTO zz SELECT {} FROM long", lengths.join("+")));
     let mut rejected = 0;
     for sql in writes {
-        let response = execute_sql(first, &sql).await;
-        rejected += usize::from(response.contains("nested too deeply") || response.contains("long values"));
+        rejected += usize::from(execute_sql(first, &sql).await.contains("nested too deeply"));
     }
-    // Two writes exceed a limit: the first view that is nested too deeply, and the `INSERT` that adds up the lengths of
-    // 40 very long strings. The statements that use the rejected view fail with a different error, because the view
-    // does not exist.
-    assert_eq!(rejected, 2);
+    // The statements that use the rejected view fail with a different error, because the view does not exist.
+    assert_eq!(rejected, 1);
+    if has_memory_limit {
+        let length = |number| format!("length(group_concat(x,'{number}'))");
+        let lengths: Vec<String> = (0..40).map(length).collect();
+        let response = execute_sql(first, &format!("INSERT INTO zz SELECT {} FROM long", lengths.join("+"))).await;
+        assert!(response.contains("write_discarded"), "{response}");
+    }
     for node in nodes {
         let pointer = node.post(
             "/db/query?level=none",
