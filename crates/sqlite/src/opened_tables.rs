@@ -17,6 +17,8 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_
 /// Query for the table of each root page, including the root page of the schema table itself.
 const SELECT_ROOT_PAGES: &str =
     "SELECT rootpage, tbl_name FROM main.sqlite_schema WHERE rootpage>0 UNION ALL SELECT 1, 'sqlite_master'";
+const SELECT_IMPLICIT_JOIN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type IN ('view', 'trigger') \
+                                    AND (instr(lower(sql), 'using') OR instr(lower(sql), 'natural'))";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
 
 /// The names of selected tables, by the way in which bytecode refers to them. Valid until the connection reloads its
@@ -25,6 +27,8 @@ const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AN
 pub(crate) struct TableNames {
     by_root_page: HashMap<i64, String>,
     by_address: HashMap<Vec<u8>, String>,
+    /// Whether a view or a trigger may contain `USING` or `NATURAL`.
+    schema_may_hide_tables: bool,
 }
 
 /// The tables that a statement opens for reading.
@@ -61,6 +65,8 @@ impl TableNames {
             Ok(())
         };
         read_root_pages().map_err(to_sql_error)?;
+        let implicit_join = connection.query_row(SELECT_IMPLICIT_JOIN, [], |_| Ok(())).optional();
+        names.schema_may_hide_tables = implicit_join.map_err(to_sql_error)?.is_some();
         for name in virtual_tables.iter().map(AsRef::as_ref) {
             // A view would lend its name to the virtual tables that it reads.
             let view = connection.query_row(SELECT_VIEW, [name], |_| Ok(())).optional();
@@ -83,6 +89,21 @@ impl TableNames {
             }
         }
         Ok(names)
+    }
+
+    /// Returns false if SQLite reports every table of the statement `sql` to the authorizer. Listing the bytecode can
+    /// double the time to prepare a statement, so it is worth skipping.
+    ///
+    /// This is a plain substring search, because no quoting or comment can disguise a keyword.
+    pub(crate) fn may_hide_tables(&self, sql: &str) -> bool {
+        let text = sql.as_bytes();
+        let has_word_at = |start: usize, word: &[u8]| {
+            let found = text.get(start..start + word.len());
+            found.is_some_and(|found| found.eq_ignore_ascii_case(word))
+        };
+        self.schema_may_hide_tables
+            || memchr::memchr2_iter(b'u', b'U', text)
+                .any(|at| has_word_at(at, b"using") || has_word_at(at.saturating_sub(3), b"natural"))
     }
 
     /// Returns the tables that `statement` and its triggers open for reading.

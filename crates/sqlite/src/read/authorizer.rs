@@ -321,7 +321,7 @@ impl ReadAuthorizer {
         let prepared = cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
             let has_select = self.state.lock().has_select;
             if let Some(statement) = statement.as_mut().filter(|_| has_select) {
-                self.authorize_opened_tables(statement)?;
+                self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
         });
@@ -355,8 +355,11 @@ impl ReadAuthorizer {
     }
 
     /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
-    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>) -> Result<(), SqlError> {
+    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let table_names = self.table_names.lock();
+        if self.tables.get().is_none() && !table_names.may_hide_tables(sql) {
+            return Ok(());
+        }
         let opened = table_names.opened_by(statement)?;
         let unlisted = (opened.has_other_virtual_table && self.tables.get().is_some()).then_some("(virtual)");
         for table_name in opened.names.into_iter().chain(unlisted) {

@@ -90,7 +90,7 @@ impl<'a> Engine<'a> {
                 .as_mut()
                 .filter(|_| self.context.has_flags(StatementFlags::SELECT))
             {
-                self.authorize_opened_tables(statement)?;
+                self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
         });
@@ -126,8 +126,11 @@ impl<'a> Engine<'a> {
     }
 
     /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
-    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>) -> Result<(), SqlError> {
+    fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let protected_tables = self.context.protected_tables.lock();
+        if !protected_tables.may_hide_tables(sql) {
+            return Ok(());
+        }
         for table in protected_tables.opened_by(statement)?.names {
             if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
                 statement.exclude_from_cache();

@@ -148,3 +148,23 @@ fn cached_statement_is_authorized_again_after_its_view_changes() {
         ["! no such table: sqlite_dbpage"]
     );
 }
+
+#[test]
+fn implicit_join_is_checked_in_a_schema_without_views() {
+    let fixture = Fixture::new();
+    fixture
+        .writer
+        .execute_batch("CREATE TABLE quorlite_run_page(id)")
+        .unwrap();
+    for sql in [
+        "SELECT 1 FROM pet NaTuRaL JOIN quorlite_run_page",
+        "SELECT 1 FROM pet JOIN quorlite_run_page/**/UsInG(id)",
+    ] {
+        let lines = run_query(
+            &mut fixture.open_reader(),
+            &[Statement::new(sql)],
+            &QueryOptions::default(),
+        );
+        assert_eq!(lines, ["! not authorized to read table quorlite_run_page"], "{sql}");
+    }
+}
