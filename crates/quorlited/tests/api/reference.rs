@@ -33,6 +33,7 @@ const ERROR_CODE_SEARCH_PATTERNS: &[&str] = &[
     "request_failed(",
     "reject_write(index",
     "FailureKind::Transaction",
+    "FailureKind::WriteDiscarded => Some(",
 ];
 
 /// Codes that the state machine returns, but that never appear in the `code` field of an HTTP response.
