@@ -1120,7 +1120,7 @@ components:
         - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, or has crashed the server twice.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
         - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
-        - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout or a node restart.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
+        - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout, or because its node failed or was removed.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
         - {"enum": ["transaction_committed"], "x-status": 409, "description": "A statement or a rollback arrived after the transaction had committed.", "x-write-applied": "The transaction was applied; this request was not.", "x-retry": "No"}
     Results:
       type: object
