@@ -257,7 +257,11 @@ async fn node_survives_responses_much_larger_than_their_values() {
         ("/v2/pipeline", pipeline, no_memory),
         ("/", json!({"statements": [escaped]}), no_memory),
         ("/db/execute?pretty&blob_array", json!([returning]), has_run),
-        ("/db/request?atomic=false", json!(names), "exceed the reply size limit"),
+        (
+            "/db/request?atomic=false&db_timeout=10m",
+            json!(names),
+            "exceed the reply size limit",
+        ),
         (
             "/db/query",
             json!(["SELECT json_extract('1', printf('%.*c', 50000000, 'x'))"]),
