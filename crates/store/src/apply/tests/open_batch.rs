@@ -6,7 +6,7 @@ use super::{Entry, Fixture, make_execute_request, make_write_entry, without_timi
 use crate::apply::open_batch::BatchStep;
 
 const ENDLESS_INSERT: &str =
-    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT x FROM c";
+    "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT -x FROM c";
 
 fn make_fixture() -> Fixture {
     let mut fixture = Fixture::new();
