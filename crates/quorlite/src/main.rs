@@ -44,10 +44,7 @@ fn main() -> ExitCode {
     };
     result.unwrap_or_else(|error| {
         let _ = writeln!(std::io::stderr(), "quorlite: {error:#}");
-        match error.downcast_ref::<Error>() {
-            Some(error) => error.exit_code(),
-            None => ExitCode::FAILURE,
-        }
+        error.downcast_ref().map_or(ExitCode::FAILURE, Error::exit_code)
     })
 }
 

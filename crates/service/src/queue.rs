@@ -425,9 +425,8 @@ async fn propose_batch(
         {
             *key = Some(backend.queue_keys.next_key(&backend.node));
         }
-        let counters = &service.counters().requests;
         if !service.is_leader() && service.leader().is_some() {
-            increment(&counters.queued_executions_not_leader);
+            increment(&service.counters().requests.queued_executions_not_leader);
         }
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
@@ -456,27 +455,32 @@ async fn propose_batch(
             Ok(result) => return Ok(result),
             Err(error) => error,
         };
-        match error.outcome() {
-            WriteOutcome::NotAppended => {
-                if error.kind() == FailureKind::NoLeader {
-                    increment(&counters.queued_executions_no_leader);
-                }
-                warn!(%error, "could not append queued writes; retrying");
-            }
-            WriteOutcome::Unknown => {
-                increment(&counters.queued_executions_leadership_lost);
-                warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
-                unknown_outcome_error.get_or_insert(error);
-            }
-            WriteOutcome::Rejected => {
-                return Ok(match &unknown_outcome_error {
-                    Some(unknown) => to_failure(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
-                    None => to_failure(&error, NOT_APPENDED),
-                });
-            }
+        if error.outcome() == WriteOutcome::Rejected {
+            return Ok(match &unknown_outcome_error {
+                Some(unknown) => to_failure(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
+                None => to_failure(&error, NOT_APPENDED),
+            });
+        }
+        record_retry(service, &error);
+        if error.outcome() == WriteOutcome::Unknown {
+            unknown_outcome_error.get_or_insert(error);
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
+}
+
+/// Logs and counts a failed attempt to propose a batch that will be retried.
+fn record_retry(service: &Service, error: &Error) {
+    let counters = &service.counters().requests;
+    if error.outcome() == WriteOutcome::Unknown {
+        increment(&counters.queued_executions_leadership_lost);
+        warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
+        return;
+    }
+    if error.kind() == FailureKind::NoLeader {
+        increment(&counters.queued_executions_no_leader);
+    }
+    warn!(%error, "could not append queued writes; retrying");
 }
 
 fn to_failure(error: &Error, code: &str) -> QueueResult {

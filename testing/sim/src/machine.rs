@@ -134,6 +134,13 @@ pub struct RunningNode {
     pub crash_guard: Arc<CrashGuard>,
 }
 
+async fn open_node(config: Config, environment: Environment) -> Result<Node, String> {
+    match tokio::time::timeout(BOOT_TIMEOUT, Node::open(config, environment)).await {
+        Ok(opened) => opened.map_err(|error| format_error_chain(&error)),
+        Err(_) => Err("startup timed out".to_owned()),
+    }
+}
+
 impl Machine {
     /// Creates a powered-off machine that stores its files under `dir`.
     pub fn new(id: MachineId, dir: PathBuf, clock: MachineClock, rng: SeededRng) -> Machine {
@@ -413,8 +420,9 @@ impl Machine {
             Ok(start_state) => start_state,
             Err((process, message)) => return (process, Err(message)),
         };
-        let trace = &world.trace;
-        trace.record_line(&self.name, format_args!("starts as {}", process.name));
+        world
+            .trace
+            .record_line(&self.name, format_args!("starts as {}", process.name));
         if crash.is_some() {
             world.counts.add("restarts");
         }
@@ -424,7 +432,7 @@ impl Machine {
             machine: self.id,
             crash_guard: guard.clone(),
         };
-        let shared = (trace.clone(), poison);
+        let shared = (world.trace.clone(), poison);
         let files = ProcessFiles::new(self.files.clone(), dir.clone(), process.clone(), shared);
         let files = Arc::new(files);
         sqlite::disk::install_faults(dir.clone(), files.clone());
@@ -452,11 +460,7 @@ impl Machine {
         let opened = tokio::select! {
             biased;
             crash = process.crashed() => Err(format!("{crash:?} during startup")),
-            opened = tokio::time::timeout(BOOT_TIMEOUT, Node::open(config.clone(), environment)) => match opened {
-                Ok(Ok(node)) => Ok(node),
-                Ok(Err(error)) => Err(format_error_chain(&error)),
-                Err(_) => Err("startup timed out".to_owned()),
-            },
+            opened = open_node(config.clone(), environment) => opened,
         };
         self.files.prune_deleted_files(&dir);
         let boot_id = SeededRng::new(world.plan.seed, &process.name).next_u64();

@@ -18,7 +18,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("sqlite", &["command", "sql", "statefile", "mutation"]),
     ("log", &["command", "mutation"]),
     ("net", &[]),
-    ("store", &["log", "sqlite", "command", "net", "statefile", "mutation"]),
+    (
+        "store",
+        &["log", "sqlite", "command", "sql", "net", "statefile", "mutation"],
+    ),
     ("service", &["auth", "store", "sqlite", "command", "sql", "net"]),
     ("cluster", &["service", "store", "command", "net", "statefile"]),
     ("backup", &["service", "store", "command", "configfile"]),

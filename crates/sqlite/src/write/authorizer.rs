@@ -243,9 +243,8 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
     }
     // `accessor` names the trigger that performs the action, if any. Rows modified by a trigger do not count toward
     // `changes()`, so only the statement's own writes set the `DML` flag.
-    match (request.accessor, &request.action) {
-        (None, _) => context.add_flags(StatementFlags::DML),
-        (Some(_), _) => {}
+    if request.accessor.is_none() {
+        context.add_flags(StatementFlags::DML);
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ use crate::disk::{self, TemporaryFile};
 use crate::error::Error;
 use crate::system_tables;
 use crate::write::engine::{Engine, StatementFlags, TableDefinitions};
-use crate::write::statement::StatementInfo;
+use crate::write::statement::StatementTraits;
 
 #[cfg(test)]
 mod tests;
@@ -299,7 +299,7 @@ impl Engine<'_> {
     /// the rows that it writes, e.g. to the shadow tables of a new virtual table.
     ///
     /// Returns `None` unless the effect on the schema must be inspected afterward, for capture or after ALTER TABLE.
-    pub(super) fn begin_schema_change(&self, info: StatementInfo, sql: &str) -> Result<Option<SchemaChange>, Error> {
+    pub(super) fn begin_schema_change(&self, info: StatementTraits, sql: &str) -> Result<Option<SchemaChange>, Error> {
         let (row_changes, flags) = (&self.context.row_changes, info.flags);
         // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
         let is_captured =

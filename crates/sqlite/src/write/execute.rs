@@ -43,7 +43,7 @@ use crate::system_tables::ReplicaState;
 use crate::write::authorizer::EnabledSettings;
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
-use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
+use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
 
 /// Maximum number of units (SQL strings) per entry that may make SQLite roll back the whole transaction. Each such
@@ -177,7 +177,7 @@ impl StatementScope for UnitSavepoint {
     fn begin_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementTraits,
     ) -> Result<Option<SqlError>, Error> {
         if info.flags.has(StatementFlags::SCHEMA) && executor.schema_bytes_left == 0 {
             return Ok(Some(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE)));

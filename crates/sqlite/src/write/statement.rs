@@ -25,7 +25,7 @@ pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
 
 /// What is known about a statement before it runs.
 #[derive(Clone, Copy)]
-pub(super) struct StatementInfo {
+pub(super) struct StatementTraits {
     pub(super) flags: StatementFlags,
     pub(super) is_explain: bool,
     /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
@@ -41,14 +41,17 @@ pub(super) trait StatementScope {
 
     /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
     /// is not called.
-    fn begin_statement(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo)
-    -> Result<Option<SqlError>, Error>;
+    fn begin_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementTraits,
+    ) -> Result<Option<SqlError>, Error>;
 
     /// Called after a statement has run for `steps` VM steps. Returns the statement's final result.
     fn end_statement(
         &mut self,
         _executor: &EntryExecutor<'_>,
-        _info: StatementInfo,
+        _info: StatementTraits,
         _steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
@@ -88,7 +91,7 @@ impl<'a> EntryExecutor<'a> {
                 Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
                 Program::AlterColumn(_) => (false, false),
             };
-            let info = StatementInfo {
+            let info = StatementTraits {
                 flags,
                 is_explain,
                 is_read: is_explain || is_readonly,
@@ -127,7 +130,7 @@ impl<'a> EntryExecutor<'a> {
     fn run_program(
         &mut self,
         program: &mut Program<'_, '_>,
-        info: StatementInfo,
+        info: StatementTraits,
         sql: &str,
         bindings: &mut Bindings<'a>,
     ) -> Result<StatementOutcome, Error> {

@@ -49,7 +49,7 @@ use crate::write::execute::{
     FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::statement::{StatementInfo, StatementOutcome, StatementScope};
+use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::writer::DatabaseWriter;
 
 /// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
@@ -208,7 +208,7 @@ impl StatementScope for ExecutionSummary {
     fn begin_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementTraits,
     ) -> Result<Option<SqlError>, Error> {
         self.record_statement(info);
         if let Some(error) = disallowed_statement_error(info.flags, info.is_explain, !info.is_read && self.is_read_only)
@@ -225,7 +225,7 @@ impl StatementScope for ExecutionSummary {
     fn end_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementTraits,
         steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
@@ -277,12 +277,12 @@ fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbid
 /// Returns whether a statement is a query without side effects, which need not be replayed if the database is
 /// unchanged.
 fn is_query(
-    StatementInfo {
+    StatementTraits {
         flags,
         is_explain,
         is_read,
         ..
-    }: StatementInfo,
+    }: StatementTraits,
 ) -> bool {
     let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
     is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control()
@@ -290,7 +290,7 @@ fn is_query(
 
 impl ExecutionSummary {
     /// Records a statement that is about to run.
-    fn record_statement(&mut self, info: StatementInfo) {
+    fn record_statement(&mut self, info: StatementTraits) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
         // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but

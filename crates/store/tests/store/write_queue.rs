@@ -47,7 +47,7 @@ async fn queue_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWr
 
 async fn read_table(node: &Node) -> Vec<String> {
     let rows = query(node, "SELECT id FROM t ORDER BY rowid", ReadLevel::None).await;
-    rows.expect("allowed")
+    rows.unwrap_or_else(|error| vec![error.to_string()])
 }
 
 #[tokio::test(flavor = "multi_thread")]

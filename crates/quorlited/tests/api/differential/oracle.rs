@@ -146,7 +146,7 @@ impl Oracle {
                 let parameters = (1..=statement.parameter_count()).map(|number| statement.parameter_name(number));
                 Response::Description(
                     parameters.map(|name| name.map(str::to_owned)).collect(),
-                    statement.column_names().into_iter().map(str::to_owned).collect(),
+                    statement.column_names().map(str::to_owned).collect(),
                     statement.readonly(),
                 )
             }
@@ -176,7 +176,7 @@ fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Re
         let text = || SqliteValue::Text(value.as_str().unwrap().to_owned());
         prepared.raw_bind_parameter(position + 1, value.as_i64().map_or_else(text, SqliteValue::Integer))?;
     }
-    let columns: Vec<String> = prepared.column_names().into_iter().map(str::to_owned).collect();
+    let columns: Vec<String> = prepared.column_names().map(str::to_owned).collect();
     let to_json = |value: ValueRef<'_>| match value {
         ValueRef::Null => Value::Null,
         ValueRef::Integer(integer) => json!(integer),
