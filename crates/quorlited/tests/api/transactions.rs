@@ -146,7 +146,7 @@ async fn outcome_is_known_after_the_node_of_the_transaction_was_removed() {
         .await;
 
     let again = post_in_transaction(node, &committed, "/db/transaction/commit", "").await;
-    assert!(again.json()["raft_index"].is_u64(), "{}", again.body);
+    assert_eq!(again.body, first.body);
     for (token, target, code) in [
         (&committed, "/db/execute", "transaction_committed"),
         (&committed, "/db/transaction/rollback", "transaction_committed"),

@@ -204,6 +204,11 @@ impl QueueState {
         let _ = request.completion.send((result, request.command));
     }
 
+    fn is_abort(&self, ticket: Ticket) -> bool {
+        let request = self.requests.get(&ticket);
+        request.is_some_and(|request| matches!(request.command.action, Some(CommandAction::Abort(_))))
+    }
+
     /// Fails all requests that are waiting or running.
     fn reject_unexecuted(&mut self, error: impl Fn() -> Error) {
         let unexecuted = self.requests.iter().filter(|(_, request)| request.is_cancelable());

@@ -272,6 +272,8 @@ impl Inner {
                 self.write_queue.state.lock().requeue([ticket].into_iter());
                 return self.write_queue.submitted.notify_one();
             }
+            // An abort entry reports the index of the entry that decided the outcome, e.g. an earlier COMMIT.
+            Some(Ok((_, reply))) if self.write_queue.state.lock().is_abort(ticket) => Ok(reply),
             Some(Ok((position, reply))) => Ok(WriteReply {
                 index: position.index,
                 ..reply
