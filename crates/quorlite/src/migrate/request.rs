@@ -181,7 +181,9 @@ pub struct Options {
 
 /// Runs a linearizable query and returns its rows.
 pub fn query(client: &ApiClient, sql: &str) -> anyhow::Result<Vec<Vec<Value>>> {
-    let request = OutgoingRequest::post("db/query?level=linearizable", Upload::json(serde_json::to_vec(&[sql])?));
+    // A follower may need minutes to apply a large migration that has just been committed.
+    let path = "db/query?level=linearizable&linearizable_timeout=10m";
+    let request = OutgoingRequest::post(path, Upload::json(serde_json::to_vec(&[sql])?));
     let result = fetch_results(client, &request.with_timeout(RequestTimeout::None))?.pop();
     match result.unwrap_or_default() {
         StatementResult { error: Some(error), .. } => bail!(error),
