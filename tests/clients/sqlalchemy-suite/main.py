@@ -19,6 +19,7 @@ from cluster_link import single_node  # noqa: E402
 
 # Maps a regular expression for test names to the reason why these tests fail.
 KNOWN_FAILURES = {
+    r"^ComponentReflectionTest\.": "the setup creates a TEMP table, which the driver does not send to any server",
 }
 
 
