@@ -159,7 +159,10 @@ impl Checkpoints {
             return Ok(());
         }
         self.release_snapshots();
-        if !is_backing_off && frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
+        // Abort transactions only if the WAL has kept growing after an earlier attempt failed to restart it. A single
+        // large write is no reason to abort them, because they may have begun after that write.
+        let is_retry = self.retry_at_frames > 0 && !is_backing_off;
+        if is_retry && frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
             self.abort_forks();
         }
         let remaining = frames.saturating_sub(self.backfilled);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use sqlite::disk::{self, FaultAction, FileFaults};
-use sqlite::{ContentSnapshot, QueryCancelToken, SnapshotLimits};
+use sqlite::{ContentSnapshot, ForkOptions, ForkPool, QueryCancelToken, ReaderPool, ReaderPoolOptions, SnapshotLimits};
 
 use super::Fixture;
 
@@ -79,6 +79,40 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
         assert_eq!((fixture.content_hash(), fixture.next_index()), (content, next_index));
         assert_eq!(fixture.applier().applied().effect, effect);
     }
+}
+
+#[test]
+fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
+    let mut fixture = Fixture::new();
+    fixture.execute("CREATE TABLE t(a)");
+    let readers = Arc::new(ReaderPool::new(
+        fixture.generations.current().clone(),
+        fixture.options.clone(),
+        ReaderPoolOptions::default(),
+        Arc::new(Instant::now),
+    ));
+    let forks: Arc<ForkPool> = ForkPool::new(readers.clone(), fixture.options.clone(), 8).into();
+    fixture.applier().set_reader_pools(readers, forks.clone());
+    fixture.applier().set_checkpoint_threshold(16);
+    fixture.applier().checkpoints_in_background = true;
+    let run_maintenance = |fixture: &mut Fixture| {
+        for _ in 0..5 {
+            fixture.applier().database_mut().checkpoints.wait_for_backfill();
+            fixture.applier().advance_checkpoint().unwrap();
+        }
+    };
+
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    let _after_large_write = forks.open(&ForkOptions::default()).unwrap();
+    run_maintenance(&mut fixture);
+    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
+
+    let _blocking = forks.open(&ForkOptions::default()).unwrap();
+    for _ in 0..3 {
+        fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+        run_maintenance(&mut fixture);
+    }
+    assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
 }
 
 /// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next
