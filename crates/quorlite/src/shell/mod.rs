@@ -13,6 +13,7 @@ mod import;
 mod input;
 mod script;
 mod statement;
+mod temp_tables;
 mod transaction;
 mod transfer;
 

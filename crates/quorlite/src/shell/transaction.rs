@@ -23,6 +23,7 @@ use sql::{BeginMode, Control, Pragma, StatementKind};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, StatusCode, Upload};
 use crate::shell::script::{self, Location};
 use crate::shell::statement::{RequestOutcome, StatementBatch};
+use crate::shell::temp_tables::TempTables;
 use crate::shell::{InputSource, Session, transfer};
 use crate::syntax;
 
@@ -75,6 +76,7 @@ pub struct ShellTransaction {
     /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
     /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
     outer_savepoint: Option<(String, usize)>,
+    temp_tables: TempTables,
     has_failed: bool,
 }
 
@@ -116,6 +118,7 @@ impl ShellTransaction {
             autocommit_headers: SessionHeaders::new_session(),
             script_syntax: None,
             outer_savepoint: None,
+            temp_tables: TempTables::default(),
             has_failed: false,
         }
     }
@@ -221,10 +224,19 @@ impl BufferedTransaction {
 /// instead.
 pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
     let statements: Vec<&str> = sql::split_statements(text).map(syntax::to_sqlite_syntax).collect();
+    let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
+        if !is_typed {
+            let temp_tables = &mut session.transaction.temp_tables;
+            statements
+                .iter()
+                .try_for_each(|statement| temp_tables.check(statement))?;
+            for statement in &statements {
+                temp_tables.record(statement);
+            }
+        }
         return run_in_one_request(session, text, &statements);
     }
-    let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
     let syntax = match sql::is_complete(text) {
         true => ScriptSyntax::Semicolons,
         false => ScriptSyntax::Lines,
@@ -239,8 +251,17 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         if session.should_stop_script(errors_before) {
             break;
         }
-        if !is_typed && session.transaction.is_autocommit() && syntax::is_meant_to_begin(statement) {
-            session.transaction.script_syntax = Some(syntax);
+        if !is_typed && session.transaction.is_autocommit() {
+            let checked = session.transaction.temp_tables.check(statement);
+            // Stop even if errors are ignored, or the statements after a rejected BEGIN would run one by one.
+            session.is_aborted |= checked.is_err() && session.source != InputSource::Terminal;
+            checked?;
+            if syntax::is_meant_to_begin(statement) {
+                session.transaction.script_syntax = Some(syntax);
+            }
+        }
+        if !is_typed {
+            session.transaction.temp_tables.record(statement);
         }
         let outcome = run_statement(session, statement);
         if session.transaction.is_autocommit() {

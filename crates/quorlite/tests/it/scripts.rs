@@ -108,6 +108,19 @@ fn a_temp_table_never_vanishes_in_the_middle_of_a_script() {
     assert_eq!((code, query_user_ids(&node).as_str()), (0, "2 3"), "{stderr}");
     node.execute(rebuild);
     assert_eq!(query_user_ids(&node), "3 4");
+
+    let copy = "BEGIN;\nCREATE TEMP TABLE Copy AS SELECT id FROM User;\n";
+    for rest in [
+        "COMMIT;\nDELETE FROM User;\n",
+        "COMMIT; BEGIN;\nDELETE FROM User;\nCOMMIT;\n",
+    ] {
+        let (code, _, stderr) = run_script(node.shell_command(&[]), format!("{copy}{rest}"));
+        assert!(code == 1 && stderr.contains("TEMP table copy was dropped"), "{stderr}");
+        assert_eq!(query_user_ids(&node), "3 4");
+    }
+    let script = format!("{copy}DROP TABLE IF EXISTS temp.\"copy\";\nCOMMIT;\nDELETE FROM User WHERE id = 3;\n");
+    let (code, _, stderr) = run_script(node.shell_command(&[]), script);
+    assert_eq!((code, query_user_ids(&node).as_str()), (0, "4"), "{stderr}");
 }
 
 #[test]
