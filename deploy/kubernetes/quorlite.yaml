@@ -1,5 +1,5 @@
 # A three-node cluster that bootstraps automatically: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
-# scripts/kubernetes tests this manifest by running each of its pods.
+# tests/deployment/kubernetes tests this manifest by running each of its pods.
 
 # The service for clients. Any ready node can handle any request.
 apiVersion: v1

@@ -1,5 +1,5 @@
 //! Runs libFuzzer on the target in `testing/fuzz-targets` that the `TARGET` environment variable names. Use
-//! `scripts/fuzz` to start it.
+//! `tests/robustness/fuzz` to start it.
 #![no_main]
 
 use std::cell::Cell;

@@ -17,7 +17,7 @@ pub const USAGE: &str = "usage: quorlite-chaos [--nodes N] [--rounds N] [--secon
   --weaken        make clients give up linearizable reads (reads), atomic requests (batches)
                   or idempotency keys (keys)
 With --ignore-fsync or --weaken, the suite passes only if its checkers find a violation.
-Run the suite from the repository root, because it compiles the library in scripts/powerloss.";
+Run the suite from the repository root, because it compiles the library in tests/lib/powerloss.";
 
 /// A guarantee that clients deliberately give up, to confirm that the checkers detect the violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-# Enables all features together. Tested by scripts/manifests.
+# Enables all features together. Tested by tests/deployment/manifests.
 replicaCount: 3
 readReplicaCount: 1
 users:
