@@ -9,10 +9,9 @@ use anyhow::ensure;
 use serde::Serialize;
 use sql::{is_one_of, unquoted};
 
-use crate::client::{OutgoingRequest, StatusCode};
-use crate::migrate::Migrator;
+use crate::client::{ApiClient, OutgoingRequest, StatusCode};
 use crate::migrate::files::Migration;
-use crate::migrate::request::{Batch, StatementResult, query, text_at};
+use crate::migrate::request::{Batch, Options, StatementResult, query, text_at};
 use crate::syntax::quote_identifier;
 
 const SELECT_DEFINITIONS: &str = "SELECT name, sql FROM sqlite_schema WHERE sql IS NOT NULL \
@@ -55,86 +54,90 @@ struct DatabaseState {
 /// The new names that ALTER TABLE statements assign, by old name in lower case. The key of a column is `table.column`.
 type Renames = BTreeMap<String, String>;
 
-impl Migrator {
-    pub(super) fn dry_run(&mut self, pending: &[&Migration]) -> anyhow::Result<()> {
-        // Quorlite rejects `dry_run` on a query. A server that ignores the parameter would commit the migrations.
-        let status = self
-            .client
-            .send(&OutgoingRequest::get("db/query?dry_run&q=SELECT+1"))?
-            .status();
-        ensure!(
-            status == StatusCode::BAD_REQUEST,
-            "the server does not support dry runs"
-        );
-        let existing = query(&self.client, SELECT_COLUMNS)?;
-        let mut tables: BTreeSet<String> = existing
-            .iter()
-            .map(|row| text_at(row, 0).to_ascii_lowercase())
-            .collect();
-        let mut batch = Batch::default();
-        let before = Probe::push(&mut batch, &tables);
-        let (mut positions, mut renames) = (Vec::new(), Renames::new());
-        for migration in pending {
-            positions.push(batch.push_migration(migration, &self.options)?);
-            for (_, statement) in migration.statements()? {
-                find_new_names(statement, &mut tables, &mut renames);
-            }
+/// Executes the `pending` migrations in a fork, and returns what they would change. Appends the execution time of each
+/// successful migration to `durations`, in seconds.
+///
+/// # Errors
+///
+/// Fails at the first migration that fails, or if the server cannot complete the dry run.
+pub fn run(
+    client: &ApiClient,
+    options: &Options,
+    pending: &[&Migration],
+    durations: &mut Vec<f64>,
+) -> anyhow::Result<Changes> {
+    // Quorlite rejects `dry_run` on a query. A server that ignores the parameter would commit the migrations.
+    let status = client
+        .send(&OutgoingRequest::get("db/query?dry_run&q=SELECT+1"))?
+        .status();
+    ensure!(
+        status == StatusCode::BAD_REQUEST,
+        "the server does not support dry runs"
+    );
+    let existing = query(client, SELECT_COLUMNS)?;
+    let mut tables: BTreeSet<String> = existing
+        .iter()
+        .map(|row| text_at(row, 0).to_ascii_lowercase())
+        .collect();
+    let mut batch = Batch::default();
+    let before = Probe::push(&mut batch, &tables);
+    let (mut positions, mut renames) = (Vec::new(), Renames::new());
+    for migration in pending {
+        positions.push(batch.push_migration(migration, options)?);
+        for (_, statement) in migration.statements()? {
+            find_new_names(statement, &mut tables, &mut renames);
         }
-        let after = Probe::push(&mut batch, &tables);
-        let results = batch.send(&self.client, "dry_run&atomic=false", &self.options)?;
-        for (migration, positions) in pending.iter().zip(positions) {
-            let seconds = batch.check_results(migration, positions, &results)?;
-            self.record(&migration.name, "tested", None, Some(seconds))?;
-        }
-        let (before, after) = (before.read(&results)?, after.read(&results)?);
-        let mut schema = compare(&before.definitions, &after.definitions);
-        schema.retain(|change| change.before != change.after);
-        let changes = Changes {
-            schema,
-            rows: compare(&before.rows, &after.rows),
-            warnings: self.find_data_loss(&before, &after, &renames)?,
-        };
-        self.print(&changes.format_text())?;
-        self.report.changes = Some(changes);
-        Ok(())
     }
+    let after = Probe::push(&mut batch, &tables);
+    let results = batch.send(client, "dry_run&atomic=false", options)?;
+    for (migration, positions) in pending.iter().zip(positions) {
+        durations.push(batch.check_results(migration, positions, &results)?);
+    }
+    let (before, after) = (before.read(&results)?, after.read(&results)?);
+    let mut schema = compare(&before.definitions, &after.definitions);
+    schema.retain(|change| change.before != change.after);
+    Ok(Changes {
+        schema,
+        rows: compare(&before.rows, &after.rows),
+        warnings: find_data_loss(client, &before, &after, &renames)?,
+    })
+}
 
-    /// Returns a warning for each table that loses rows, and for each dropped column that contains data.
-    fn find_data_loss(
-        &self,
-        before: &DatabaseState,
-        after: &DatabaseState,
-        renames: &Renames,
-    ) -> anyhow::Result<Vec<String>> {
-        let mut warnings = Vec::new();
-        for (table, &rows) in before.rows.iter().filter(|(_, rows)| **rows > 0) {
-            let Some(successor) = find_successor(table, table, after.rows.keys(), renames) else {
-                warnings.push(format!("table {table} would be dropped with its {rows} row(s)"));
+/// Returns a warning for each table that loses rows, and for each dropped column that contains data.
+fn find_data_loss(
+    client: &ApiClient,
+    before: &DatabaseState,
+    after: &DatabaseState,
+    renames: &Renames,
+) -> anyhow::Result<Vec<String>> {
+    let mut warnings = Vec::new();
+    for (table, &rows) in before.rows.iter().filter(|(_, rows)| **rows > 0) {
+        let Some(successor) = find_successor(table, table, after.rows.keys(), renames) else {
+            warnings.push(format!("table {table} would be dropped with its {rows} row(s)"));
+            continue;
+        };
+        if after.rows[successor] < rows {
+            let lost = rows - after.rows[successor];
+            warnings.push(format!("table {table} would lose {lost} of its {rows} row(s)"));
+        }
+        for column in &before.columns[table] {
+            let mut keys = [table, successor].into_iter().map(|table| format!("{table}.{column}"));
+            if keys.any(|key| find_successor(column, &key, after.columns[successor].iter(), renames).is_some()) {
                 continue;
-            };
-            if after.rows[successor] < rows {
-                let lost = rows - after.rows[successor];
-                warnings.push(format!("table {table} would lose {lost} of its {rows} row(s)"));
             }
-            for column in &before.columns[table] {
-                let mut keys = [table, successor].into_iter().map(|table| format!("{table}.{column}"));
-                if keys.any(|key| find_successor(column, &key, after.columns[successor].iter(), renames).is_some()) {
-                    continue;
-                }
-                let count = format!(
-                    "SELECT count({}) FROM {}",
-                    quote_identifier(column),
-                    quote_identifier(table)
-                );
-                if let Some(values @ 1..) = first_number(&query(&self.client, &count)?) {
-                    warnings.push(format!(
-                        "column {table}.{column} would be dropped with its {values} value(s)"
-                    ));
-                }
+            let count = format!(
+                "SELECT count({}) FROM {}",
+                quote_identifier(column),
+                quote_identifier(table)
+            );
+            if let Some(values @ 1..) = first_number(&query(client, &count)?) {
+                warnings.push(format!(
+                    "column {table}.{column} would be dropped with its {values} value(s)"
+                ));
             }
         }
-        Ok(warnings)
     }
+    Ok(warnings)
 }
 
 impl Probe {
@@ -174,7 +177,8 @@ impl Probe {
 }
 
 impl Changes {
-    fn format_text(&self) -> String {
+    /// Formats the changes for a terminal.
+    pub fn format_text(&self) -> String {
         let mut lines = vec!["\nSchema changes:".to_owned()];
         for change in &self.schema {
             for (sign, sql) in [('-', &change.before), ('+', &change.after)] {

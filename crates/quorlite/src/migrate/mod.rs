@@ -221,6 +221,16 @@ impl Migrator {
         }
     }
 
+    fn dry_run(&mut self, pending: &[&Migration]) -> anyhow::Result<()> {
+        let mut tested = Vec::new();
+        let changes = dry_run::run(&self.client, &self.options, pending, &mut tested);
+        for (migration, seconds) in pending.iter().zip(tested) {
+            self.record(&migration.name, "tested", None, Some(seconds))?;
+        }
+        let text = self.report.changes.insert(changes?).format_text();
+        self.print(&text)
+    }
+
     fn record_baseline(&mut self, migrations: &[Migration], history: &History, name: &str) -> anyhow::Result<()> {
         let Some(last) = migrations.iter().position(|migration| migration.name == name) else {
             bail!("--baseline: no migration is named {name}; quorlite migrate status lists the names");

@@ -13,7 +13,7 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use crate::output::{DelimitedRenderer, JsonArrayRenderer, JsonLinesRenderer, OutputMode, Renderer};
+use crate::output::renderer::{DelimitedRenderer, Renderer};
 use crate::results::{CellValue, ResultSummary, to_hex};
 
 /// Represents NULL where an empty field would produce an empty line, which CSV readers skip.
@@ -26,22 +26,6 @@ pub const BLOB_KEY: &str = "$blob";
 pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan"];
 /// Positive and negative infinity, as SQLite formats them.
 pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
-
-/// Creates the renderer for an exported file.
-pub fn create_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
-    match mode {
-        OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b',', ""))),
-        OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t', ""))),
-        OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json)),
-        OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
-        _ => mode.create_renderer(None),
-    }
-}
-
-/// Returns whether CSV syntax requires quotes around `text`.
-pub fn has_special_characters(text: &str, separator: u8) -> bool {
-    text.starts_with(' ') || text.bytes().any(|byte| byte == separator || b"\"\n\r".contains(&byte))
-}
 
 /// Returns whether `text` could be read back as NULL, a number or a BLOB unless it is quoted.
 pub fn is_ambiguous(text: &str) -> bool {
@@ -69,7 +53,8 @@ pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
         .collect()
 }
 
-struct ExportRenderer(DelimitedRenderer);
+/// Writes CSV or TSV in the notation of this module.
+pub struct ExportRenderer(pub DelimitedRenderer);
 
 impl Renderer for ExportRenderer {
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
@@ -94,7 +79,7 @@ impl Renderer for ExportRenderer {
 }
 
 /// Encodes a value as JSON. An array of bytes would be imported as nested JSON, so a BLOB is a tagged object.
-fn encode_json<'c>(cell: &'c CellValue<'_>) -> Cow<'c, str> {
+pub fn encode_json<'c>(cell: &'c CellValue<'_>) -> Cow<'c, str> {
     match cell {
         CellValue::Blob(bytes) => format!(r#"{{"{BLOB_KEY}":"{}"}}"#, to_hex(bytes)).into(),
         cell => cell.to_json(),

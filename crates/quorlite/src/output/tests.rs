@@ -1,7 +1,8 @@
 //! Tests for the output modes, and for tables that are wider than the terminal.
 
 use super::*;
-use crate::output::table::{CYAN, GRAY};
+use crate::output::text::{CYAN, GRAY};
+use crate::results::{CellValue, ResultSummary};
 
 fn render_rows(mode: &OutputMode, screen: Option<TerminalSize>, columns: &[&str], rows: &[&str]) -> String {
     let summary = ResultSummary {

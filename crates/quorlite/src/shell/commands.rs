@@ -1,12 +1,11 @@
 //! Dot commands such as `.tables`. The [`COMMANDS`] table drives dispatch, `.help`, completion and the man page.
 //!
-//! This file also implements argument parsing and the smaller commands, in three groups: cluster administration, schema
+//! This file also implements the smaller commands, in three groups: cluster administration, schema
 //! and query inspection, and shell settings. Larger commands, such as `.import` and `.doctor`, have their own modules.
 
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
-use std::path::{Path, PathBuf};
 use std::process::Command as Program;
 use std::time::Duration;
 
@@ -15,8 +14,12 @@ use serde_json::{Value, json};
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
-use crate::shell::statement::{self, StatementBatch, query_rows};
-use crate::shell::{CONSISTENCY_LEVELS, InputSource, Session, doctor, import, transfer};
+use crate::shell::command_arguments::{parse_path, require_argument};
+use crate::shell::query::query_rows;
+use crate::shell::script::{self, LineReader};
+use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session};
+use crate::shell::statement::{self, StatementBatch};
+use crate::shell::{doctor, import, transaction, transfer};
 use crate::syntax;
 
 /// A dot command.
@@ -58,7 +61,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
     DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY or the last query", run: show_query_plan },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
-    DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: transfer::run_script_file },
+    DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: run_script_file },
     DotCommand { name: ".ready", arguments: "", help: "Show whether the node is ready", run: show_readiness },
     DotCommand { name: ".reap", arguments: "", help: "Remove old snapshots", run: reap_snapshots },
     DotCommand { name: ".remove", arguments: "NODEID", help: "Remove a node from the cluster", run: remove_node },
@@ -87,6 +90,42 @@ const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[
     ("\\q", "enter .quit"),
     ("help", "enter .help"),
 ];
+
+/// Runs a dot command or SQL, and reports any error.
+pub fn run(session: &mut Session, text: &str) {
+    let text = text.trim();
+    if text.is_empty() {
+        return;
+    }
+    if session.is_interactive {
+        session.client.catch_interrupts();
+    }
+    if session.source == InputSource::Terminal {
+        session.client.discover_nodes();
+    }
+    let is_line_mode = session.source == InputSource::LineMode;
+    let line = if is_line_mode { text } else { strip_semicolon(text) };
+    let result = match find_command(line) {
+        Some((command, argument)) => {
+            let allowed = session.transaction.check_command_allowed(command.name);
+            allowed.and_then(|()| (command.run)(session, argument))
+        }
+        None if !is_line_mode && is_command(text) => Err(unknown_command_error(text)),
+        None => transaction::run(session, text),
+    };
+    if let Err(error) = result {
+        session.report_error(&error);
+    }
+}
+
+/// Runs `line` if it is a dot command, and returns whether it was one.
+pub fn run_if_command(session: &mut Session, line: &str) -> bool {
+    let is_command = is_command(line);
+    if is_command {
+        run(session, line);
+    }
+    is_command
+}
 
 /// Finds the dot command that `line` begins with, and returns it together with the rest of the line. `quit` and `exit`
 /// are also accepted without the dot.
@@ -135,64 +174,20 @@ pub fn unknown_command_error(line: &str) -> ClientError {
     ClientError::Usage(format!("unknown command {word}: {hint}"))
 }
 
-/// Returns `argument`, or the error "please specify {what}" if `argument` is empty.
-pub fn require_argument<'a>(argument: &'a str, what: &str) -> Result<&'a str, ClientError> {
-    if argument.is_empty() {
-        return Err(ClientError::Usage(format!("please specify {what}")));
+/// Runs a script file.
+fn run_script_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    if session.is_reading_file {
+        return Err(ClientError::Usage(".read cannot be nested".to_owned()));
     }
-    Ok(argument)
-}
-
-/// Splits `text` into its first word and the rest. A word can contain spaces if they are quoted or escaped with a
-/// backslash, as in the paths that tab completion inserts.
-pub fn split_first_word(text: &str) -> (String, &str) {
-    let text = text.trim_start();
-    let (mut word, mut quote) = (String::new(), None);
-    let mut characters = text.char_indices();
-    while let Some((at, c)) = characters.next() {
-        match (c, quote) {
-            (c, Some(open)) if c == open => quote = None,
-            ('"' | '\'', None) => quote = Some(c),
-            ('\\', None) => word.extend(characters.next().map(|(_, c)| c)),
-            (c, None) if c.is_whitespace() => return (word, text[at..].trim()),
-            (c, _) => word.push(c),
-        }
+    let path = parse_path(argument, "an input file to read from")?;
+    let lines = LineReader::new(File::open(&path).map_err(ClientError::file(&path))?, &path);
+    session.is_reading_file = true;
+    let outcome = script::run(session, lines, run_if_command);
+    session.is_reading_file = false;
+    if session.source == InputSource::Terminal {
+        transaction::discard_unfinished_transaction(session);
     }
-    (word, "")
-}
-
-/// Parses the whole argument as a file path. Unescaped spaces are part of the path, for compatibility with scripts
-/// written for rqlite's shell. However, if `argument` starts with a quote or contains a backslash, the path is its
-/// first word, as parsed by [`split_first_word`]. If `argument` is empty, the error is "please specify {what}".
-pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
-    let argument = require_argument(argument, what)?;
-    let is_quoted = argument.starts_with(['"', '\'']) || argument.contains('\\');
-    Ok(if is_quoted {
-        split_first_word(argument).0
-    } else {
-        argument.to_owned()
-    })
-}
-
-/// Calls `write` with a temporary path next to `path`, and then renames the temporary file to `path`. If `write` fails,
-/// any existing file at `path` is preserved. If `path` exists but is not a regular file, it is passed to `write`
-/// directly.
-pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
-    // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
-    if path.exists() && !path.is_file() {
-        return write(path);
-    }
-    let mut temp_path = path.as_os_str().to_owned();
-    temp_path.push(".part");
-    let temp_path = PathBuf::from(temp_path);
-    let result = write(&temp_path).and_then(|value| {
-        std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
-        Ok(value)
-    });
-    if result.is_err() {
-        let _ = std::fs::remove_file(&temp_path);
-    }
-    result
+    outcome
 }
 
 fn show_status(session: &mut Session, argument: &str) -> Result<(), ClientError> {

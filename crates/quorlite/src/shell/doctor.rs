@@ -4,8 +4,9 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode};
-use crate::shell::statement::make_json_body;
-use crate::shell::{Session, import};
+use crate::shell::import;
+use crate::shell::query::make_json_body;
+use crate::shell::session::Session;
 
 #[cfg(test)]
 mod tests;

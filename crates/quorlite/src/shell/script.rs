@@ -10,7 +10,6 @@
 //! reads ahead, and aborts the script if a statement appears to continue on the next line.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _};
 use std::os::fd::AsFd as _;
@@ -20,7 +19,9 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
 use crate::client::ClientError;
-use crate::shell::{InputSource, Session, commands, print_and_flush};
+use crate::shell::session::{InputSource, Session, print_and_flush};
+use crate::shell::transaction;
+use crate::shell::transaction_state::Location;
 use crate::syntax;
 
 #[cfg(test)]
@@ -37,28 +38,17 @@ const LOOKAHEAD_TIMEOUT: Timespec = Timespec {
 const CONTINUED_STATEMENT_MESSAGE: &str = "statement continues on the next line, but when the shell is invoked as rqlite, it runs each input line as a \
      separate statement; write the statement on one line, or run the script with the quorlite command";
 
-/// The position of a statement in a script, displayed as `migration.sql:12`.
-#[derive(Debug, Clone)]
-pub struct Location {
-    path: Rc<str>,
-    /// Line number, starting at 1.
-    pub line: usize,
-}
-
-impl fmt::Display for Location {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.path, self.line)
-    }
-}
+/// Runs a line if it is a dot command, and returns whether it was one.
+type CommandRunner = fn(&mut Session, &str) -> bool;
 
 /// Runs the statements and dot commands of a script, and reports their errors through `session`.
 ///
 /// # Errors
 ///
 /// Fails if the script cannot be read or is not UTF-8, if stdout is closed, or if the user presses Ctrl-C.
-pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), ClientError> {
+pub fn run(session: &mut Session, mut reader: LineReader, run_if_command: CommandRunner) -> Result<(), ClientError> {
     let outer = session.location.take();
-    let result = run_statements(session, &mut reader);
+    let result = run_statements(session, &mut reader, run_if_command);
     session.location = outer;
     // If the script stopped with an error, its remaining statements did not run. Unless the user is typing in a
     // terminal, abort the session so that the exit code is 1, even if the only cause is a closed stdout.
@@ -66,7 +56,11 @@ pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), ClientEr
     result
 }
 
-fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), ClientError> {
+fn run_statements(
+    session: &mut Session,
+    reader: &mut LineReader,
+    run_if_command: CommandRunner,
+) -> Result<(), ClientError> {
     let is_line_mode = session.source == InputSource::LineMode;
     // rqlite's shell prints its prompt even when its output goes to a pipe or file. Do the same, because existing
     // scripts match on that output.
@@ -86,15 +80,12 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
             if line.trim().is_empty() || line.trim_start().starts_with("--") {
                 continue;
             }
-            if commands::is_command(&line) {
-                session.run(&line);
+            if run_if_command(session, &line) {
                 continue;
             }
             if is_line_mode && !session.transaction.uses_semicolons() {
                 match reader.continues_on_next_line(&line)? {
-                    true => {
-                        report_statement_error(session, &ClientError::Usage(CONTINUED_STATEMENT_MESSAGE.to_owned()))
-                    }
+                    true => session.report_statement_error(&ClientError::Usage(CONTINUED_STATEMENT_MESSAGE.to_owned())),
                     false => run_sql_and_report_error(session, &line)?,
                 }
                 continue;
@@ -114,22 +105,12 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
 }
 
 fn run_sql_and_report_error(session: &mut Session, text: &str) -> Result<(), ClientError> {
-    match session.run_sql(text) {
+    match transaction::run(session, text) {
         Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-        Err(error) => report_statement_error(session, &error),
+        Err(error) => session.report_statement_error(&error),
         Ok(()) => {}
     }
     Ok(())
-}
-
-/// Reports a failed statement. In line mode, the script continues after an error from the server, but is aborted if
-/// this shell rejected the statement without sending it. The reason is that rqlite's shell would have run that
-/// statement, so the rest of the script may depend on it.
-pub fn report_statement_error(session: &mut Session, error: &ClientError) {
-    session.report_error(error);
-    if session.source == InputSource::LineMode && matches!(error, ClientError::Usage(_)) {
-        session.is_aborted = true;
-    }
 }
 
 /// Reads lines from a file or from standard input.

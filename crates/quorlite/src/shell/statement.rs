@@ -6,17 +6,15 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
-use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
-use crate::output::table::{RED, colorize};
-use crate::output::{OutputMode, Renderer, TerminalSize, create_file_renderer};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::output::renderer::{Renderer, TerminalSize};
+use crate::output::text::{RED, colorize};
+use crate::output::{OutputMode, create_file_renderer};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::script::Location;
-use crate::shell::{InputSource, Session};
+use crate::shell::query::make_json_body;
+use crate::shell::session::{InputSource, Session};
+use crate::shell::transaction_state::Location;
 use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
-
-/// Maximum size of the SQL that `.import` sends in one request. The value leaves headroom below the server's limit of
-/// 128 MiB of JSON.
-pub const REQUEST_BYTES_MAX: u64 = 100_000_000;
 
 /// The outcome of a request.
 #[derive(Debug)]
@@ -51,6 +49,70 @@ impl<'t> StatementBatch<'t> {
             timeout: RequestTimeout::Default,
         }
     }
+}
+
+/// Sends `batch` as one request and prints its results.
+///
+/// # Errors
+///
+/// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
+/// instead.
+pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<RequestOutcome, ClientError> {
+    if batch.texts.iter().any(|text| syntax::changes_schema(text)) {
+        session.schema.invalidate();
+    }
+    let is_read = !session.settings.forcewrites
+        && batch
+            .texts
+            .iter()
+            .all(|text| syntax::looks_like_query(text) || syntax::is_control(text));
+    let path = match session.settings.forcewrites {
+        true => "db/execute",
+        false if is_read && session.is_read_only_user => "db/query",
+        false => "db/request",
+    };
+    let result = send_and_print(session, path, batch);
+    // A read-only user is not authorized to use `/db/request`, even for queries, so retry the query with
+    // `/db/query`.
+    if is_read && !session.is_read_only_user && matches!(result, Err(ClientError::Unauthorized)) {
+        let result = send_and_print(session, "db/query", batch);
+        session.is_read_only_user = result.is_ok();
+        return result;
+    }
+    // If a write received no response, its outcome is unknown. The exception is a write inside an interactive
+    // transaction, because the shell then rolls the transaction back.
+    let is_outcome_unknown = session.transaction.token().is_none()
+        && matches!(
+            result,
+            Err(ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))
+        );
+    if is_outcome_unknown && !is_read {
+        session
+            .print_error("The statement may still have taken effect. Check the data before you retry the statement.")?;
+    }
+    result
+}
+
+/// Sends a request to `/db/load`. The inner `Result` contains the last statement's result (JSON null if a SQLite file
+/// was loaded), or the error message of the statement that failed.
+///
+/// # Errors
+///
+/// Fails if there is no response, or if the request as a whole fails.
+pub fn send_load_request(
+    session: &Session,
+    request: &OutgoingRequest<'_>,
+) -> Result<Result<Value, String>, ClientError> {
+    let response = session.client.send(request)?.error_for_status()?.json()?;
+    session.schema.invalidate();
+    if let Some(error) = response["error"].as_str() {
+        return Err(ClientError::Request(error.to_owned()));
+    }
+    let result = &response["results"][0];
+    Ok(match result["error"].as_str() {
+        Some(error) => Err(error.to_owned()),
+        None => Ok(result.clone()),
+    })
 }
 
 /// Sends `batch` to the API endpoint `path` and prints its results.
@@ -163,36 +225,6 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     path
 }
 
-/// Runs one of the shell's internal queries, and returns its rows as strings. If `transaction` contains a token, the
-/// query runs inside that transaction. If `timeout` is [`RequestTimeout::Short`], the node reads its local database
-/// without contacting the leader.
-pub fn query_rows(
-    client: &ApiClient,
-    query: &str,
-    timeout: RequestTimeout,
-    transaction: Option<&str>,
-) -> Result<Vec<Vec<String>>, ClientError> {
-    let path = if timeout == RequestTimeout::Short {
-        "db/query?level=none"
-    } else {
-        "db/query"
-    };
-    let request = OutgoingRequest::post(path, make_json_body(&[query]))
-        .with_timeout(timeout)
-        .in_transaction(transaction);
-    let mut rows = RowCollector::default();
-    results::parse_response(client.send(&request)?.error_for_status()?, &mut rows)?;
-    match rows.error {
-        Some(error) => Err(ClientError::Request(error)),
-        None => Ok(rows.rows),
-    }
-}
-
-/// Encodes statements as a JSON request body.
-pub fn make_json_body(texts: &[&str]) -> Upload {
-    Upload::json(Value::from(texts).to_string())
-}
-
 /// Prints the results of a request as they arrive.
 struct ResultPrinter<'s> {
     texts: &'s [&'s str],
@@ -284,30 +316,6 @@ impl ResultSink for ResultPrinter<'_> {
         if self.shows_last_insert_id {
             writeln!(self.row_count_lines, "last insert ID: {}", summary.last_insert_id)?;
         }
-        Ok(())
-    }
-}
-
-/// Collects rows as text.
-#[derive(Default)]
-struct RowCollector {
-    rows: Vec<Vec<String>>,
-    error: Option<String>,
-}
-
-impl ResultSink for RowCollector {
-    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
-        self.rows
-            .push(cells.iter().map(|cell| cell.to_text("").into_owned()).collect());
-        Ok(())
-    }
-
-    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
-        self.error = self.error.take().or(summary.error);
         Ok(())
     }
 }

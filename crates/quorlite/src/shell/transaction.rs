@@ -18,24 +18,16 @@
 
 use std::time::Duration;
 
-use sql::{BeginMode, Control, Pragma, StatementKind};
+use sql::{BeginMode, Control, StatementKind};
 
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout, SessionHeaders, StatusCode, Upload};
-use crate::shell::script::{self, Location};
-use crate::shell::statement::{RequestOutcome, StatementBatch};
-use crate::shell::temp_tables::TempTables;
-use crate::shell::{InputSource, Session, transfer};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::shell::session::{InputSource, Session};
+use crate::shell::statement::{RequestOutcome, StatementBatch, send_batch, send_load_request};
+use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
 use crate::syntax;
 
 #[cfg(test)]
 mod tests;
-
-/// Dot commands that are allowed in a script's transaction. Any other command could run out of order, before the
-/// buffered statements.
-const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".read", ".exit", ".quit"];
-/// Dot commands that are rejected during an interactive transaction, because they would write outside the transaction,
-/// or copy the database without the transaction's changes.
-const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
 
 /// Maximum number of attempts for a COMMIT whose outcome is unknown. Retrying is safe, because the server responds to a
 /// repeated COMMIT with the outcome of the first one.
@@ -45,176 +37,11 @@ const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(300);
 const TRANSACTION_FAILED_MESSAGE: &str =
     "statement not run because the transaction failed and was rolled back; enter ROLLBACK and start again";
 const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a transaction";
-const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
-     .restore FILE";
-
-/// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
-const TRANSACTION_BYTES_MAX: usize = 256 << 20;
-
-/// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
-/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, unless
-/// the transaction contains a query.
-const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
-const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
-
 /// A buffered transaction that is larger than this is sent without the normal request timeout.
 const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
 
 /// Maximum number of characters of a failed statement to include in the error message.
 const EXCERPT_CHARACTERS_MAX: usize = 100;
-
-/// The shell's side of its session on the server.
-#[derive(Debug)]
-pub struct ShellTransaction {
-    state: State,
-    /// The headers for the next request.
-    pub headers: SessionHeaders,
-    /// The headers before the open transaction began. The shell returns to them if it abandons the transaction.
-    autocommit_headers: SessionHeaders,
-    /// Set from the start to the end of a transaction that a script began.
-    script_syntax: Option<ScriptSyntax>,
-    /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
-    /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
-    outer_savepoint: Option<(String, usize)>,
-    temp_tables: TempTables,
-    has_failed: bool,
-}
-
-#[derive(Debug, Default)]
-enum State {
-    /// Statements are sent as they are entered, inside or outside a transaction.
-    #[default]
-    Direct,
-    Buffering(BufferedTransaction),
-    /// BEGIN failed, or the transaction was aborted. Contains the first error.
-    Failed(String),
-}
-
-/// How the statements of a script's transaction end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ScriptSyntax {
-    /// BEGIN ended with a semicolon. Every statement of the transaction must then end with a semicolon and may span
-    /// several lines, even in [`InputSource::LineMode`].
-    Semicolons,
-    Lines,
-}
-
-/// A script's transaction, which the shell buffers until COMMIT.
-#[derive(Debug, Default)]
-struct BufferedTransaction {
-    begin: String,
-    statements: Vec<String>,
-    /// The script position of each statement.
-    locations: Vec<Option<Location>>,
-    bytes: usize,
-}
-
-impl ShellTransaction {
-    /// Starts a new session.
-    pub fn new() -> Self {
-        Self {
-            state: State::Direct,
-            headers: SessionHeaders::new_session(),
-            autocommit_headers: SessionHeaders::new_session(),
-            script_syntax: None,
-            outer_savepoint: None,
-            temp_tables: TempTables::default(),
-            has_failed: false,
-        }
-    }
-
-    /// Returns whether any transaction in the input failed or was left open. In [`InputSource::LineMode`], this makes
-    /// the shell exit with code 1.
-    pub fn has_failed(&self) -> bool {
-        self.has_failed
-    }
-
-    /// Returns the token that identifies the session's interactive transaction on the server, or `None` if no such
-    /// transaction is open.
-    pub fn token(&self) -> Option<&str> {
-        self.headers.transaction.as_deref()
-    }
-
-    /// Stores the session state from a response.
-    pub fn update(&mut self, headers: SessionHeaders) {
-        if headers.transaction.is_none() {
-            self.autocommit_headers = headers.clone();
-        }
-        self.headers = headers;
-    }
-
-    /// Returns the prompt marker: `*` for an open transaction and `!` for a failed one.
-    pub fn prompt_marker(&self) -> &'static str {
-        match (&self.state, self.token()) {
-            (State::Failed(_), _) => "!",
-            (_, Some(_)) => "*",
-            (_, None) => "",
-        }
-    }
-
-    /// Returns whether the next statement ends at a semicolon even in [`InputSource::LineMode`], where a statement
-    /// normally ends with its line. This is the case inside a transaction whose BEGIN ended with a semicolon.
-    pub fn uses_semicolons(&self) -> bool {
-        self.script_syntax == Some(ScriptSyntax::Semicolons)
-    }
-
-    /// Fails if the dot command `name` is not allowed in the current transaction state.
-    pub fn check_command_allowed(&self, name: &str) -> Result<(), ClientError> {
-        let advice = match self.script_syntax {
-            Some(_) if !COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION.contains(&name) => {
-                "move it before BEGIN or after COMMIT"
-            }
-            None if !self.is_autocommit() && NON_TRANSACTIONAL_COMMANDS.contains(&name) => {
-                "enter COMMIT or ROLLBACK first"
-            }
-            Some(_) | None => return Ok(()),
-        };
-        Err(ClientError::Usage(format!(
-            "{name} cannot be part of a transaction; {advice}"
-        )))
-    }
-
-    /// Notes that `control` is about to run. Returns COMMIT for a RELEASE that ends the transaction, and otherwise
-    /// `control` itself.
-    fn resolve_release(&mut self, control: Control) -> Control {
-        let is_autocommit = self.is_autocommit();
-        match (&control, &mut self.outer_savepoint) {
-            (Control::Savepoint(name), outer) if is_autocommit => *outer = Some((name.clone(), 1)),
-            (_, outer) if is_autocommit => *outer = None,
-            (Control::Savepoint(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count += 1,
-            (Control::Release(name), Some((outer, 1))) if name.eq_ignore_ascii_case(outer) => return Control::Commit,
-            (Control::Release(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count -= 1,
-            _ => {}
-        }
-        control
-    }
-
-    fn is_autocommit(&self) -> bool {
-        matches!(self.state, State::Direct) && self.token().is_none()
-    }
-}
-
-impl BufferedTransaction {
-    fn push(&mut self, statement: &str, location: Option<Location>) -> Result<(), ClientError> {
-        self.bytes += statement.len();
-        if self.bytes > TRANSACTION_BYTES_MAX {
-            return Err(ClientError::Usage(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
-        }
-        self.statements.push(statement.to_owned());
-        self.locations.push(location);
-        Ok(())
-    }
-
-    /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
-    /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
-    /// tables. However, it returns no rows.
-    fn needs_load(&self) -> bool {
-        let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let is_query = |text: &String| sql::classify(text) == StatementKind::Query;
-        let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
-        is_large && !self.statements.iter().any(is_query) || self.statements.iter().any(writes_schema)
-    }
-}
 
 /// Runs the SQL in `text`.
 ///
@@ -223,6 +50,11 @@ impl BufferedTransaction {
 /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
 /// instead.
 pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
+    let text = text.trim();
+    if text.is_empty() {
+        return Ok(());
+    }
+    text.clone_into(&mut session.last_sql);
     let statements: Vec<&str> = sql::split_statements(text).map(syntax::to_sqlite_syntax).collect();
     let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
@@ -269,7 +101,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         }
         match outcome {
             Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-            Err(error) => script::report_statement_error(session, &error),
+            Err(error) => session.report_statement_error(&error),
             Ok(()) => {}
         }
     }
@@ -302,10 +134,13 @@ fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) ->
     // line then produces one result.
     let line = [text];
     let is_one_string = session.source == InputSource::LineMode && !is_transaction;
-    let outcome = session.send_batch(&StatementBatch {
-        is_whole_session: session.is_single_command && !session.is_reading_file,
-        ..StatementBatch::new(if is_one_string { &line } else { statements })
-    });
+    let outcome = send_batch(
+        session,
+        &StatementBatch {
+            is_whole_session: session.is_single_command && !session.is_reading_file,
+            ..StatementBatch::new(if is_one_string { &line } else { statements })
+        },
+    );
     let has_failed = !matches!(&outcome, Ok(result) if result.error.is_none());
     session.transaction.has_failed |= is_transaction && has_failed;
     if outcome?.is_rolled_back {
@@ -350,7 +185,7 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
         (State::Direct, Some(Control::Begin(_))) if is_open && session.is_reading_file => {
             // Abort the transaction. Otherwise, the COMMIT in the `.read` file would also commit the statements that
             // the user typed earlier.
-            abort(session, NESTED_TRANSACTION_MESSAGE);
+            session.transaction.abort(&session.client, NESTED_TRANSACTION_MESSAGE);
             Err(ClientError::Usage(format!(
                 "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
             )))
@@ -369,7 +204,7 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
         (State::Direct, Some(Control::Rollback)) if is_open => roll_back(session),
         (State::Direct, Some(Control::Begin(_) | Control::Savepoint(_))) if !is_open => begin(session, statement),
         (State::Direct, _) if is_open => run_in_transaction(session, &StatementBatch::new(&[statement])),
-        (State::Direct, _) => session.send_batch(&StatementBatch::new(&[statement])).map(drop),
+        (State::Direct, _) => send_batch(session, &StatementBatch::new(&[statement])).map(drop),
     }
 }
 
@@ -401,7 +236,7 @@ fn run_after_failure(session: &mut Session, statement: &str, control: Option<Con
 /// Begins a transaction on the server with `statement`, which is a BEGIN or a SAVEPOINT.
 fn begin(session: &mut Session, statement: &str) -> Result<(), ClientError> {
     session.transaction.state = State::Direct;
-    let outcome = session.send_batch(&StatementBatch::new(&[statement]));
+    let outcome = send_batch(session, &StatementBatch::new(&[statement]));
     if session.transaction.token().is_none() {
         session.transaction.state = State::Failed("the transaction could not be started".to_owned());
         session.transaction.has_failed = true;
@@ -415,23 +250,23 @@ fn begin(session: &mut Session, statement: &str) -> Result<(), ClientError> {
 
 /// Runs statements in the open transaction. In a script, an error fails the whole transaction.
 fn run_in_transaction(session: &mut Session, batch: &StatementBatch<'_>) -> Result<(), ClientError> {
-    let outcome = session.send_batch(batch);
+    let outcome = send_batch(session, batch);
     match &outcome {
         Ok(RequestOutcome {
             error: Some((_, error)),
             ..
-        }) => fail_script_transaction(session, error),
+        }) => session.transaction.fail_script_transaction(&session.client, error),
         // Status 409 means that the transaction has ended on the server. The response body contains the reason.
         Err(ClientError::Status { status, body }) if *status == StatusCode::CONFLICT => {
             let response: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
             session.transaction.has_failed = true;
             if session.transaction.token().is_some() {
-                abort(session, &error_message(&response));
+                session.transaction.abort(&session.client, &error_message(&response));
             }
             return Err(ClientError::Request(error_message(&response)));
         }
         Err(error @ (ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))) => {
-            if abort(session, &error.to_string()) {
+            if session.transaction.abort(&session.client, &error.to_string()) {
                 session.print_error("The transaction was rolled back because this statement received no response.")?;
             }
         }
@@ -457,7 +292,7 @@ fn commit(session: &mut Session) -> Result<(), ClientError> {
     session.transaction.has_failed = true;
     // A deferred foreign key violation leaves the transaction open, but a script cannot repair it.
     if session.transaction.script_syntax.is_some() && session.transaction.token().is_some() {
-        abort(session, "");
+        session.transaction.abort(&session.client, "");
         session.transaction.state = State::Direct;
     }
     Err(ClientError::Request(error_message(&response)))
@@ -510,33 +345,9 @@ fn send_end(session: &mut Session, statement: &str) -> Result<serde_json::Value,
     Ok(json)
 }
 
-/// Rolls back the server's transaction, if there is one, and enters the failed state. Returns whether the server
-/// confirmed the rollback. A transaction that is merely abandoned has no effect either, and eventually times out.
-fn abort(session: &mut Session, error: &str) -> bool {
-    let transaction = &mut session.transaction;
-    let is_confirmed = transaction.token().is_none_or(|token| {
-        let request = OutgoingRequest::post("db/transaction/rollback", None).with_timeout(RequestTimeout::Short);
-        let response = session.client.send(&request.in_transaction(Some(token)));
-        let json = response.and_then(|response| response.error_for_status()?.json());
-        json.is_ok_and(|json| json["error"].is_null())
-    });
-    transaction.headers = transaction.autocommit_headers.clone();
-    transaction.state = State::Failed(error.to_owned());
-    transaction.has_failed = true;
-    is_confirmed
-}
-
-/// If a script's transaction is in progress, fails it with `error`, so that it cannot commit.
-pub fn fail_script_transaction(session: &mut Session, error: &str) {
-    let transaction = &session.transaction;
-    if transaction.script_syntax.is_some() && !matches!(transaction.state, State::Failed(_)) {
-        abort(session, error);
-    }
-}
-
 /// Rolls back the server's transaction, if any, when the session ends.
 pub fn rollback_on_exit(session: &mut Session) {
-    if session.transaction.token().is_some() && abort(session, "the shell exited") {
+    if session.transaction.token().is_some() && session.transaction.abort(&session.client, "the shell exited") {
         // Ignore a failure to print, because the terminal may already be closed.
         let _ = session.print_error("The open transaction was rolled back.");
     }
@@ -544,7 +355,9 @@ pub fn rollback_on_exit(session: &mut Session) {
 
 /// If a script's transaction has not ended at the end of the input, rolls it back and reports an error.
 pub fn discard_unfinished_transaction(session: &mut Session) {
-    fail_script_transaction(session, "the input ended before COMMIT");
+    session
+        .transaction
+        .fail_script_transaction(&session.client, "the input ended before COMMIT");
     if session.transaction.script_syntax.take().is_some()
         && let State::Failed(error) = std::mem::take(&mut session.transaction.state)
     {
@@ -577,7 +390,7 @@ fn continue_interactively(
     }
     match outcome {
         Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-        Err(error) => script::report_statement_error(session, &error),
+        Err(error) => session.report_statement_error(&error),
         Ok(()) => {}
     }
     session.location = end_location;
@@ -603,7 +416,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         },
         ..StatementBatch::new(&texts)
     };
-    let result = session.send_batch(&batch).map_err(|failure| match failure {
+    let result = send_batch(session, &batch).map_err(|failure| match failure {
         ClientError::Status { status, .. } if status == StatusCode::PAYLOAD_TOO_LARGE => {
             ClientError::Usage(format!("the transaction was not run: {TRANSACTION_TOO_LARGE_MESSAGE}"))
         }
@@ -639,7 +452,7 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
     let request = OutgoingRequest::post("db/load", Upload::sql(text))
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
-    match transfer::send_load_request(session, &request)? {
+    match send_load_request(session, &request)? {
         Ok(_) => session.print_error("The dump was loaded."),
         Err(error) => Err(ClientError::Request(format!(
             "the transaction was rolled back: {error}"

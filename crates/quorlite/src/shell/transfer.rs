@@ -1,20 +1,18 @@
-//! Commands that copy data between the cluster and files: `.backup`, `.dump`, `.restore`, `.boot`, `.read` and
-//! `.export`.
+//! Commands that copy data between the cluster and files: `.backup`, `.dump`, `.restore`, `.boot` and `.export`.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Read as _, Write as _};
 use std::path::Path;
 
-use serde_json::Value;
-
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
-use crate::output::{OutputMode, Renderer, export};
+use crate::output::OutputMode;
+use crate::output::renderer::Renderer;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::commands::{parse_path, require_argument, split_first_word, write_atomically};
-use crate::shell::script::{self, LineReader};
-use crate::shell::statement::make_json_body;
-use crate::shell::{InputSource, Session, transaction};
+use crate::shell::command_arguments::{parse_path, require_argument, split_first_word, write_atomically};
+use crate::shell::query::make_json_body;
+use crate::shell::session::Session;
+use crate::shell::statement::send_load_request;
 use crate::syntax;
 
 /// The magic string at the start of every SQLite database file.
@@ -108,28 +106,6 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
     session.print("Database restored successfully.")
 }
 
-/// Sends a request to `/db/load`. The inner `Result` contains the last statement's result (JSON null if a SQLite file
-/// was loaded), or the error message of the statement that failed.
-///
-/// # Errors
-///
-/// Fails if there is no response, or if the request as a whole fails.
-pub fn send_load_request(
-    session: &Session,
-    request: &OutgoingRequest<'_>,
-) -> Result<Result<Value, String>, ClientError> {
-    let response = session.client.send(request)?.error_for_status()?.json()?;
-    session.schema.invalidate();
-    if let Some(error) = response["error"].as_str() {
-        return Err(ClientError::Request(error.to_owned()));
-    }
-    let result = &response["results"][0];
-    Ok(match result["error"].as_str() {
-        Some(error) => Err(error.to_owned()),
-        None => Ok(result.clone()),
-    })
-}
-
 /// Replaces the database of a single-node cluster with a SQLite file.
 pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an input file to boot from")?;
@@ -175,22 +151,6 @@ fn inspect_file(path: &Path) -> Result<(bool, u64), ClientError> {
     Ok((head == SQLITE_MAGIC, length))
 }
 
-/// Runs a script file.
-pub fn run_script_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    if session.is_reading_file {
-        return Err(ClientError::Usage(".read cannot be nested".to_owned()));
-    }
-    let path = parse_path(argument, "an input file to read from")?;
-    let lines = LineReader::new(File::open(&path).map_err(ClientError::file(&path))?, &path);
-    session.is_reading_file = true;
-    let outcome = script::run(session, lines);
-    session.is_reading_file = false;
-    if session.source == InputSource::Terminal {
-        transaction::discard_unfinished_transaction(session);
-    }
-    outcome
-}
-
 /// Writes the rows of a table or a query to a file.
 pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let argument = require_argument(argument, "a file name, followed by a table or a query")?;
@@ -218,7 +178,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let rows = write_atomically(Path::new(path), |temp_path| {
         let mut writer = ExportWriter {
             out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
-            renderer: export::create_renderer(&mode),
+            renderer: mode.create_export_renderer(),
             counter: &counter,
             rows: 0,
             error: None,

@@ -19,14 +19,18 @@ use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::Session;
-use crate::shell::commands::{require_argument, split_first_word};
+use crate::shell::command_arguments::{require_argument, split_first_word};
 use crate::shell::import::source::{Field, ImportFile, RowReader};
-use crate::shell::statement::{REQUEST_BYTES_MAX, make_json_body, query_rows};
+use crate::shell::query::{make_json_body, query_rows};
+use crate::shell::session::Session;
 use crate::syntax;
 
 #[cfg(test)]
 mod tests;
+
+/// Maximum size of the SQL that `.import` sends in one request. The value leaves headroom below the server's limit of
+/// 128 MiB of JSON.
+const REQUEST_BYTES_MAX: u64 = 100_000_000;
 
 /// The text that separates the target table's name from the shell's process ID in the name of a staging table. For
 /// example, an import into `pets` uses a staging table such as `pets: unfinished import 4711`.

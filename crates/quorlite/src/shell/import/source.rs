@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 
 use crate::client::ClientError;
 use crate::output::export;
+use crate::output::renderer::has_special_characters;
 use crate::results::CellValue;
 
 const READ_BUFFER_BYTES: usize = 256 * 1024;
@@ -124,7 +125,7 @@ impl DelimitedReader {
         };
         let mut names = header.iter().zip(reader.find_quoted_fields()?);
         reader.quotes_mean_text = dialect.has_quotes
-            && names.all(|(name, is_quoted)| !is_quoted || export::has_special_characters(name, dialect.separator));
+            && names.all(|(name, is_quoted)| !is_quoted || has_special_characters(name, dialect.separator));
         Ok(reader)
     }
 

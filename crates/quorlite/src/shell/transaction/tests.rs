@@ -1,16 +1,6 @@
-//! Tests for buffering a script's statements between BEGIN and COMMIT.
+//! Tests for deciding which statements are sent together.
 
 use super::*;
-
-#[test]
-fn an_oversized_transaction_is_rejected() {
-    let mut open = BufferedTransaction::default();
-    open.push("INSERT 1", None).unwrap();
-    open.bytes = TRANSACTION_BYTES_MAX;
-    let error = open.push("INSERT 2", None).unwrap_err().to_string();
-    assert!(error.contains(".restore FILE"), "{error}");
-    assert_eq!(open.statements, ["INSERT 1"]);
-}
 
 #[test]
 fn self_contained_transactions_are_sent_unchanged() {

@@ -1,0 +1,275 @@
+//! The [`Renderer`] trait, and the renderers for CSV, JSON, SQL literals and `name = value` lines.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use crate::output::text::{display_width, push_padded};
+use crate::results::{CellValue, ResultSummary, to_hex};
+use crate::syntax;
+
+/// The size of the terminal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TerminalSize {
+    /// Width in columns.
+    pub width: usize,
+    /// Height in lines.
+    pub height: usize,
+}
+
+/// Formats one result set.
+pub trait Renderer {
+    /// Starts the output. `summary` contains the column names.
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()>;
+
+    /// Writes a row.
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()>;
+
+    /// Finishes the output.
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()>;
+}
+
+/// Writes CSV or TSV with a header line, quoting cells only where necessary.
+pub struct DelimitedRenderer {
+    separator: u8,
+    null_text: &'static str,
+    line: Vec<u8>,
+}
+
+impl DelimitedRenderer {
+    /// Creates a renderer that writes the text `null_text` for each NULL value.
+    pub fn new(separator: u8, null_text: &'static str) -> DelimitedRenderer {
+        DelimitedRenderer {
+            separator,
+            null_text,
+            line: Vec::new(),
+        }
+    }
+
+    pub fn push_cell(&mut self, text: &str) {
+        self.push_field(text, has_special_characters(text, self.separator));
+    }
+
+    pub fn push_field(&mut self, text: &str, is_quoted: bool) {
+        if is_quoted {
+            self.line.push(b'"');
+            self.line.extend_from_slice(text.replace('"', "\"\"").as_bytes());
+            self.line.push(b'"');
+        } else {
+            self.line.extend_from_slice(text.as_bytes());
+        }
+        self.line.push(self.separator);
+    }
+
+    pub fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        if self.null_text.is_empty() && self.line.len() == 1 {
+            // CSV readers skip empty lines, so write a row that consists of one empty cell as `""`.
+            self.line.splice(..0, *b"\"\"");
+        }
+        if let Some(last) = self.line.last_mut() {
+            *last = b'\n';
+        }
+        out.write_all(&self.line)?;
+        self.line.clear();
+        Ok(())
+    }
+}
+
+impl Renderer for DelimitedRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        for name in &summary.columns {
+            self.push_cell(name);
+        }
+        self.finish_line(out)
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        for cell in cells {
+            self.push_cell(&cell.to_text(self.null_text));
+        }
+        self.finish_line(out)
+    }
+
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The column names encoded as JSON strings, each paired with the index of its column.
+type JsonKeys = Vec<(String, usize)>;
+
+/// Encodes a value as JSON.
+pub type JsonEncoder = for<'c> fn(&'c CellValue<'_>) -> Cow<'c, str>;
+
+fn json_keys(summary: &ResultSummary) -> JsonKeys {
+    let names = summary.columns.iter().enumerate();
+    names
+        .map(|(at, name)| (CellValue::Text(name.into()).to_json().into_owned(), at))
+        .collect()
+}
+
+/// Writes a JSON array of objects, indented by two spaces, with sorted keys. If several columns have the same name,
+/// only the value of the last one is written.
+pub struct JsonArrayRenderer {
+    encode: JsonEncoder,
+    keys: JsonKeys,
+    has_rows: bool,
+}
+
+impl JsonArrayRenderer {
+    pub fn new(encode: JsonEncoder) -> JsonArrayRenderer {
+        JsonArrayRenderer {
+            encode,
+            keys: Vec::new(),
+            has_rows: false,
+        }
+    }
+}
+
+impl Renderer for JsonArrayRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        self.keys = json_keys(summary);
+        self.keys.sort_by(|a, b| (&a.0, b.1).cmp(&(&b.0, a.1)));
+        self.keys.dedup_by(|a, b| a.0 == b.0);
+        write!(out, "[")
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        write!(out, "{}\n  {{", if self.has_rows { "," } else { "" })?;
+        self.has_rows = true;
+        for (at, (name, cell)) in self.keys.iter().enumerate() {
+            let comma = if at == 0 { "" } else { "," };
+            write!(out, "{comma}\n    {name}: {}", (self.encode)(&cells[*cell]))?;
+        }
+        write!(out, "\n  }}")
+    }
+
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        writeln!(out, "{}]", if self.has_rows { "\n" } else { "" })
+    }
+}
+
+/// Writes one JSON object per line, with keys in column order.
+pub struct JsonLinesRenderer {
+    encode: JsonEncoder,
+    keys: JsonKeys,
+}
+
+impl JsonLinesRenderer {
+    pub fn new(encode: JsonEncoder) -> JsonLinesRenderer {
+        JsonLinesRenderer {
+            encode,
+            keys: Vec::new(),
+        }
+    }
+}
+
+impl Renderer for JsonLinesRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        self.keys = json_keys(summary);
+        Ok(())
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        for (at, (name, cell)) in self.keys.iter().enumerate() {
+            let before = if at == 0 { "{" } else { "," };
+            write!(out, "{before}{name}:{}", (self.encode)(&cells[*cell]))?;
+        }
+        writeln!(out, "}}")
+    }
+
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Writes one `name = value` line per cell, with a blank line between rows.
+#[derive(Default)]
+pub struct LineRenderer {
+    names: Vec<String>,
+    has_rows: bool,
+}
+
+impl Renderer for LineRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        let widest = summary
+            .columns
+            .iter()
+            .map(|name| display_width(name))
+            .max()
+            .unwrap_or(0);
+        let names = summary.columns.iter().map(|name| {
+            let mut text = String::new();
+            push_padded(&mut text, name, widest, true);
+            text
+        });
+        self.names = names.collect();
+        Ok(())
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        if self.has_rows {
+            writeln!(out)?;
+        }
+        self.has_rows = true;
+        for (name, cell) in self.names.iter().zip(cells) {
+            writeln!(out, "{name} = {}", cell.to_text("NULL"))?;
+        }
+        Ok(())
+    }
+
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Writes rows as INSERT statements or as bare SQL literals.
+pub struct SqlLiteralRenderer {
+    prefix: String,
+    suffix: &'static str,
+}
+
+impl SqlLiteralRenderer {
+    /// Creates a renderer that writes `INSERT INTO table VALUES(…);`.
+    pub fn for_insert_mode(table: &str) -> SqlLiteralRenderer {
+        SqlLiteralRenderer {
+            prefix: format!("INSERT INTO {} VALUES(", syntax::quote_identifier(table)),
+            suffix: ");",
+        }
+    }
+
+    /// Creates a renderer that writes each row as comma-separated SQL literals, without an `INSERT` statement around
+    /// them.
+    pub fn for_quote_mode() -> SqlLiteralRenderer {
+        SqlLiteralRenderer {
+            prefix: String::new(),
+            suffix: "",
+        }
+    }
+}
+
+impl Renderer for SqlLiteralRenderer {
+    fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        let literals = cells.iter().map(|cell| match cell {
+            // The sqlite3 shell would read CR LF back as LF.
+            CellValue::Text(text) if text.contains(['\r', '\0']) => {
+                format!("CAST(X'{}' AS TEXT)", to_hex(text.as_bytes())).into()
+            }
+            cell => cell.to_sql(),
+        });
+        let cells: Vec<_> = literals.collect();
+        writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
+    }
+
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Returns whether CSV syntax requires quotes around `text`.
+pub fn has_special_characters(text: &str, separator: u8) -> bool {
+    text.starts_with(' ') || text.bytes().any(|byte| byte == separator || b"\"\n\r".contains(&byte))
+}

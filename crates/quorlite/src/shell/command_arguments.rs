@@ -1,0 +1,65 @@
+//! Parses the arguments of dot commands, and writes the files that they name.
+
+use std::path::{Path, PathBuf};
+
+use crate::client::ClientError;
+
+/// Returns `argument`, or the error "please specify {what}" if `argument` is empty.
+pub fn require_argument<'a>(argument: &'a str, what: &str) -> Result<&'a str, ClientError> {
+    if argument.is_empty() {
+        return Err(ClientError::Usage(format!("please specify {what}")));
+    }
+    Ok(argument)
+}
+
+/// Splits `text` into its first word and the rest. A word can contain spaces if they are quoted or escaped with a
+/// backslash, as in the paths that tab completion inserts.
+pub fn split_first_word(text: &str) -> (String, &str) {
+    let text = text.trim_start();
+    let (mut word, mut quote) = (String::new(), None);
+    let mut characters = text.char_indices();
+    while let Some((at, c)) = characters.next() {
+        match (c, quote) {
+            (c, Some(open)) if c == open => quote = None,
+            ('"' | '\'', None) => quote = Some(c),
+            ('\\', None) => word.extend(characters.next().map(|(_, c)| c)),
+            (c, None) if c.is_whitespace() => return (word, text[at..].trim()),
+            (c, _) => word.push(c),
+        }
+    }
+    (word, "")
+}
+
+/// Parses the whole argument as a file path. Unescaped spaces are part of the path, for compatibility with scripts
+/// written for rqlite's shell. However, if `argument` starts with a quote or contains a backslash, the path is its
+/// first word, as parsed by [`split_first_word`]. If `argument` is empty, the error is "please specify {what}".
+pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
+    let argument = require_argument(argument, what)?;
+    let is_quoted = argument.starts_with(['"', '\'']) || argument.contains('\\');
+    Ok(if is_quoted {
+        split_first_word(argument).0
+    } else {
+        argument.to_owned()
+    })
+}
+
+/// Calls `write` with a temporary path next to `path`, and then renames the temporary file to `path`. If `write` fails,
+/// any existing file at `path` is preserved. If `path` exists but is not a regular file, it is passed to `write`
+/// directly.
+pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
+    // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
+    if path.exists() && !path.is_file() {
+        return write(path);
+    }
+    let mut temp_path = path.as_os_str().to_owned();
+    temp_path.push(".part");
+    let temp_path = PathBuf::from(temp_path);
+    let result = write(&temp_path).and_then(|value| {
+        std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
+        Ok(value)
+    });
+    if result.is_err() {
+        let _ = std::fs::remove_file(&temp_path);
+    }
+    result
+}

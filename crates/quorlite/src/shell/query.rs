@@ -1,0 +1,62 @@
+//! Runs the shell's own queries, e.g. to list the columns of a table. Their results are not printed.
+
+use std::io;
+
+use serde_json::Value;
+
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
+use crate::results::{self, CellValue, ResultSink, ResultSummary};
+
+/// Runs one of the shell's internal queries, and returns its rows as strings. If `transaction` contains a token, the
+/// query runs inside that transaction. If `timeout` is [`RequestTimeout::Short`], the node reads its local database
+/// without contacting the leader.
+pub fn query_rows(
+    client: &ApiClient,
+    query: &str,
+    timeout: RequestTimeout,
+    transaction: Option<&str>,
+) -> Result<Vec<Vec<String>>, ClientError> {
+    let path = if timeout == RequestTimeout::Short {
+        "db/query?level=none"
+    } else {
+        "db/query"
+    };
+    let request = OutgoingRequest::post(path, make_json_body(&[query]))
+        .with_timeout(timeout)
+        .in_transaction(transaction);
+    let mut rows = RowCollector::default();
+    results::parse_response(client.send(&request)?.error_for_status()?, &mut rows)?;
+    match rows.error {
+        Some(error) => Err(ClientError::Request(error)),
+        None => Ok(rows.rows),
+    }
+}
+
+/// Encodes statements as a JSON request body.
+pub fn make_json_body(texts: &[&str]) -> Upload {
+    Upload::json(Value::from(texts).to_string())
+}
+
+/// Collects rows as text.
+#[derive(Default)]
+struct RowCollector {
+    rows: Vec<Vec<String>>,
+    error: Option<String>,
+}
+
+impl ResultSink for RowCollector {
+    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
+        self.rows
+            .push(cells.iter().map(|cell| cell.to_text("").into_owned()).collect());
+        Ok(())
+    }
+
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        self.error = self.error.take().or(summary.error);
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! Caches the names of tables and columns, for tab completion and for suggestions after an error.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use sql::{TokenKind, lex};
+
+use crate::client::{ApiClient, RequestTimeout};
+use crate::shell::query::query_rows;
+
+/// How long table and column names are cached. The cache must expire, because other clients can change the schema.
+const SCHEMA_CACHE_TTL: Duration = Duration::from_secs(10);
+
+/// A query that lists all tables and views with their columns.
+const SCHEMA_QUERY: &str = "SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c \
+    WHERE m.type IN ('table', 'view') AND m.name NOT LIKE 'sqlite_%' ORDER BY m.name, c.cid";
+
+/// Tables and views with their columns.
+#[derive(Debug, Default)]
+pub struct SchemaNames(Vec<(String, Vec<String>)>);
+
+impl SchemaNames {
+    /// Creates a schema from table names and their columns, for tests.
+    #[cfg(test)]
+    pub fn from_tables(tables: &[(&str, &[&str])]) -> SchemaNames {
+        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
+        SchemaNames(
+            tables
+                .iter()
+                .map(|(table, columns)| ((*table).to_owned(), owned(columns)))
+                .collect(),
+        )
+    }
+
+    /// Returns the names of tables and views.
+    pub fn tables(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(table, _)| table.as_str())
+    }
+
+    /// Returns the column names of `table`, or no names if the table is unknown.
+    pub fn columns(&self, table: &str) -> impl Iterator<Item = &str> {
+        let found = self.0.iter().find(|(name, _)| name.eq_ignore_ascii_case(table));
+        found
+            .into_iter()
+            .flat_map(|(_, columns)| columns.iter().map(String::as_str))
+    }
+
+    /// Returns the columns of the tables that `statement` names, or of all tables if it names none.
+    pub fn columns_for_statement(&self, statement: &str) -> impl Iterator<Item = &str> {
+        let words: Vec<&str> = lex(statement)
+            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::Quoted))
+            .map(|token| token.text.trim_matches(|c| "\"`[]".contains(c)))
+            .collect();
+        let is_named = move |table: &str| words.iter().any(|word| word.eq_ignore_ascii_case(table));
+        let has_any = self.tables().any(&is_named);
+        let tables = self.0.iter().filter(move |(table, _)| !has_any || is_named(table));
+        tables.flat_map(|(_, columns)| columns.iter().map(String::as_str))
+    }
+}
+
+/// A short-lived cache of table and column names, for completion and suggestions.
+pub struct SchemaCache {
+    client: Rc<ApiClient>,
+    cached: RefCell<Option<(Instant, Rc<SchemaNames>)>>,
+}
+
+impl SchemaCache {
+    /// Creates an empty cache.
+    pub fn new(client: Rc<ApiClient>) -> SchemaCache {
+        SchemaCache {
+            client,
+            cached: RefCell::new(None),
+        }
+    }
+
+    /// Clears the cache. Call this after a statement that may have changed the schema.
+    pub fn invalidate(&self) {
+        *self.cached.borrow_mut() = None;
+    }
+
+    /// Returns the cached table and column names, and fetches them first if the cache is empty or has expired. The
+    /// result is empty if the query fails or the server does not respond within a second.
+    pub fn load_names(&self) -> Rc<SchemaNames> {
+        if let Some((fetched_at, names)) = &*self.cached.borrow()
+            && fetched_at.elapsed() < SCHEMA_CACHE_TTL
+        {
+            return Rc::clone(names);
+        }
+        let mut names = SchemaNames::default();
+        for mut row in query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None).unwrap_or_default() {
+            let column = row.pop().unwrap_or_default();
+            let table = row.pop().unwrap_or_default();
+            match names.0.last_mut() {
+                Some((last, columns)) if *last == table => columns.push(column),
+                _ => names.0.push((table, vec![column])),
+            }
+        }
+        let names = Rc::new(names);
+        *self.cached.borrow_mut() = Some((Instant::now(), Rc::clone(&names)));
+        names
+    }
+}

@@ -1,0 +1,302 @@
+//! The state of a running shell: its settings, its transaction, where its output goes, and the errors so far.
+
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
+
+use crate::client::{ApiClient, ClientError};
+use crate::output::OutputMode;
+use crate::output::pager::Pager;
+use crate::output::renderer::TerminalSize;
+use crate::output::text::{RED, colorize};
+use crate::results::{CellValue, ResultSummary};
+use crate::shell::schema::SchemaCache;
+use crate::shell::transaction_state::{Location, ShellTransaction};
+
+/// The name that the program was invoked as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProgramName {
+    /// Invoked as `quorlite`, or under any other name except `rqlite`.
+    Quorlite,
+    /// Invoked as `rqlite`, which enables compatibility with rqlite's shell.
+    Rqlite,
+}
+
+/// Read consistency levels.
+pub const CONSISTENCY_LEVELS: &[&str] = &["none", "weak", "linearizable", "strong"];
+
+/// Settings that dot commands change.
+pub struct ShellSettings {
+    /// Output format.
+    pub mode: OutputMode,
+    /// The read consistency level, which is one of [`CONSISTENCY_LEVELS`].
+    pub consistency: &'static str,
+    /// Whether to show how long statements take.
+    pub timer: bool,
+    /// The limit on the execution time of a request; zero selects the server's default.
+    pub timeout: Duration,
+    /// Whether to show the rowid of the last inserted row after each write.
+    pub changes: bool,
+    /// Whether to show BLOBs as arrays of numbers.
+    pub blobarray: bool,
+    /// Whether to send all statements, including queries, to `/db/execute`.
+    pub forcewrites: bool,
+}
+
+/// The destination of results.
+enum Output {
+    Stdout,
+    File(PathBuf, BufWriter<File>),
+}
+
+/// Where the shell reads statements from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InputSource {
+    /// A user types the statements in a terminal.
+    Terminal,
+    /// "Line mode": input that is piped to the shell when the shell is invoked as `rqlite`. For compatibility with
+    /// rqlite's shell, each line is one statement, and the output format matches rqlite's.
+    LineMode,
+    /// Input that is piped to `quorlite`, or statements from `-e`. Results go to stdout, and errors go to stderr.
+    Script,
+}
+
+/// A shell session. It keeps the state between lines of input.
+pub struct Session {
+    /// Client for the cluster.
+    pub client: Rc<ApiClient>,
+    name: ProgramName,
+    /// Settings that dot commands change.
+    pub settings: ShellSettings,
+    /// Whether results are displayed on a terminal. If so, they are formatted for reading, and Ctrl-C cancels the
+    /// current statement.
+    pub is_interactive: bool,
+    /// Where statements come from.
+    pub source: InputSource,
+    /// Table and column names for completion and suggestions.
+    pub schema: Rc<SchemaCache>,
+    /// State of the current transaction.
+    pub transaction: ShellTransaction,
+    /// Whether the whole input is a single `-e` argument.
+    pub is_single_command: bool,
+    /// Whether the user set `--http-timeout`. Otherwise, the shell waits for as long as the server lets a write run.
+    pub has_http_timeout: bool,
+    /// Whether `.read` is running a file.
+    pub is_reading_file: bool,
+    /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
+    /// directly to `/db/query`.
+    pub is_read_only_user: bool,
+    /// The most recently run SQL.
+    pub last_sql: String,
+    /// Text that the next prompt starts with, so that the user can review and submit it. Set by `.edit`.
+    pub draft: Option<String>,
+    /// Whether the session ends after the current line.
+    pub should_exit: bool,
+    /// Whether long results go through a pager.
+    pub uses_pager: bool,
+    output: Output,
+    /// The position of the current statement, if it comes from a script.
+    pub location: Option<Location>,
+    /// Whether a script continues after an error.
+    pub continues_on_error: bool,
+    /// Whether the script hit a fatal error, such as unreadable input. A fatal error stops the script even if
+    /// `continues_on_error` is set.
+    pub is_aborted: bool,
+    /// Number of errors since the shell started.
+    pub error_count: usize,
+}
+
+impl Session {
+    /// Creates a session. `mode` defaults to `auto` in interactive sessions and to `column` otherwise.
+    pub fn new(
+        client: Rc<ApiClient>,
+        name: ProgramName,
+        mode: Option<OutputMode>,
+        is_interactive: bool,
+        source: InputSource,
+    ) -> Session {
+        let default_mode = if is_interactive {
+            OutputMode::Auto
+        } else {
+            OutputMode::Column
+        };
+        Session {
+            schema: Rc::new(SchemaCache::new(Rc::clone(&client))),
+            client,
+            name,
+            settings: ShellSettings {
+                mode: mode.unwrap_or(default_mode),
+                consistency: "weak",
+                timer: false,
+                timeout: Duration::ZERO,
+                changes: false,
+                blobarray: false,
+                forcewrites: false,
+            },
+            is_interactive,
+            source,
+            transaction: ShellTransaction::new(),
+            is_single_command: false,
+            has_http_timeout: false,
+            is_reading_file: false,
+            is_read_only_user: false,
+            last_sql: String::new(),
+            draft: None,
+            should_exit: false,
+            uses_pager: true,
+            output: Output::Stdout,
+            location: None,
+            continues_on_error: false,
+            is_aborted: false,
+            error_count: 0,
+        }
+    }
+
+    /// Returns the URL parameters that are common to the user's SQL requests: the read consistency level and, if the
+    /// shell was invoked as `quorlite`, `stored_dates`.
+    pub fn query_parameters(&self) -> String {
+        let mut parameters = format!("level={}", self.settings.consistency);
+        if self.name == ProgramName::Quorlite {
+            // By default, the API reformats DATE and DATETIME values as rqlite does. Request the stored values instead.
+            parameters.push_str("&stored_dates");
+        }
+        parameters
+    }
+
+    /// Returns whether the current script must stop. `errors_before` is the session's error count when that script
+    /// started.
+    pub fn should_stop_script(&self, errors_before: usize) -> bool {
+        self.should_exit || self.is_aborted || (self.error_count > errors_before && !self.continues_on_error)
+    }
+
+    /// Increments the session's error count without printing anything. The caller is responsible for printing any error
+    /// message.
+    pub fn record_error(&mut self) {
+        self.error_count += 1;
+    }
+
+    /// Prints a message to stdout, even if results are redirected to a file.
+    pub fn print(&self, text: &str) -> Result<(), ClientError> {
+        writeln!(io::stdout(), "{text}").map_err(ClientError::Output)
+    }
+
+    /// Prints an error or a notice, prefixed with the current script position if there is one. With
+    /// [`InputSource::Script`], the text goes to stderr, because another program may be parsing stdout. Otherwise, it
+    /// goes to stdout.
+    pub fn print_error(&self, text: &str) -> Result<(), ClientError> {
+        let text = match &self.location {
+            Some(location) => &format!("{location}: {text}"),
+            None => text,
+        };
+        if self.source == InputSource::Script {
+            return writeln!(io::stderr(), "{text}").map_err(ClientError::Output);
+        }
+        self.print(text)
+    }
+
+    /// Returns the name of the current output, for display.
+    pub fn output_name(&self) -> String {
+        match &self.output {
+            Output::Stdout => "stdout".to_owned(),
+            Output::File(path, _) => path.display().to_string(),
+        }
+    }
+
+    /// Redirects results to a file, truncating it, or back to stdout if `path` is `None`.
+    pub fn redirect_output(&mut self, path: Option<&str>) -> Result<(), ClientError> {
+        self.output = match path {
+            None => Output::Stdout,
+            Some(path) => Output::File(
+                path.into(),
+                BufWriter::new(File::create(path).map_err(ClientError::file(path))?),
+            ),
+        };
+        Ok(())
+    }
+
+    /// Returns the terminal size, or `None` if results are not displayed interactively.
+    pub fn terminal_size(&self) -> Option<TerminalSize> {
+        if !self.is_interactive || matches!(self.output, Output::File(..)) {
+            return None;
+        }
+        let size = rustix::termios::tcgetwinsize(io::stdout()).ok();
+        let size = size.filter(|size| size.ws_col > 0 && size.ws_row > 0);
+        Some(TerminalSize {
+            width: size.map_or(80, |size| size.ws_col.into()),
+            height: size.map_or(24, |size| size.ws_row.into()),
+        })
+    }
+
+    /// Returns a writer for results. In an interactive session, output that is longer than the screen goes through a
+    /// pager, unless `uses_pager` is false or results are redirected to a file.
+    pub fn result_writer(&mut self) -> Box<dyn Write + '_> {
+        let screen = self.terminal_size().filter(|_| self.uses_pager);
+        match (&mut self.output, screen) {
+            (Output::File(_, file), _) => Box::new(file),
+            (Output::Stdout, Some(screen)) => Box::new(Pager::new(screen.height)),
+            (Output::Stdout, None) => Box::new(BufWriter::new(io::stdout())),
+        }
+    }
+
+    /// Prints a table that the shell generated, in the current output mode.
+    pub fn print_table(&mut self, columns: &[&str], rows: &[Vec<String>]) -> Result<(), ClientError> {
+        let summary = ResultSummary {
+            is_table: true,
+            columns: columns.iter().map(|name| (*name).to_owned()).collect(),
+            ..ResultSummary::default()
+        };
+        let mut renderer = self.settings.mode.create_renderer(self.terminal_size());
+        let mut out = self.result_writer();
+        renderer.begin_table(&summary, &mut out).map_err(ClientError::Output)?;
+        for row in rows {
+            let cells: Vec<CellValue<'_>> = row.iter().map(|text| CellValue::Text(text.into())).collect();
+            renderer.write_row(&cells, &mut out).map_err(ClientError::Output)?;
+        }
+        renderer
+            .end_table(&mut out)
+            .and_then(|()| out.flush())
+            .map_err(ClientError::Output)
+    }
+
+    /// Reports a failed statement. In line mode, the script continues after an error from the server, but is aborted if
+    /// this shell rejected the statement without sending it. The reason is that rqlite's shell would have run that
+    /// statement, so the rest of the script may depend on it.
+    pub fn report_statement_error(&mut self, error: &ClientError) {
+        self.report_error(error);
+        if self.source == InputSource::LineMode && matches!(error, ClientError::Usage(_)) {
+            self.is_aborted = true;
+        }
+    }
+
+    /// Prints `error` and increments the session's error count. If a script's transaction is in progress, also
+    /// fails that transaction, so that it cannot commit. A broken output pipe is not reported as an error, but it
+    /// ends a non-interactive session.
+    pub fn report_error(&mut self, error: &ClientError) {
+        if let ClientError::Output(io_error) = error
+            && io_error.kind() == io::ErrorKind::BrokenPipe
+        {
+            // The user quit the pager, or the program that reads our output exited.
+            self.should_exit = !self.is_interactive;
+            return;
+        }
+        self.error_count += 1;
+        self.transaction
+            .fail_script_transaction(&self.client, &error.to_string());
+        let prefix = if self.is_interactive {
+            colorize("ERR!", RED)
+        } else {
+            "ERR!".to_owned()
+        };
+        self.should_exit |= self.print_error(&format!("{prefix} {error}")).is_err();
+    }
+}
+
+/// Writes `text` to stdout without a line feed, e.g. for a prompt.
+pub fn print_and_flush(text: &str) -> Result<(), ClientError> {
+    let mut out = io::stdout();
+    out.write_all(text.as_bytes())
+        .and_then(|()| out.flush())
+        .map_err(ClientError::Output)
+}

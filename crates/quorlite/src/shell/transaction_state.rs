@@ -1,0 +1,218 @@
+//! What the shell knows about its session on the server, and the statements of a script's transaction that it has not
+//! sent yet. `transaction.rs` describes the states and implements the transitions.
+
+use std::fmt;
+use std::rc::Rc;
+
+use sql::{Control, Pragma, StatementKind};
+
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders};
+use crate::shell::temp_tables::TempTables;
+
+#[cfg(test)]
+mod tests;
+
+/// Dot commands that are allowed in a script's transaction. Any other command could run out of order, before the
+/// buffered statements.
+const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".read", ".exit", ".quit"];
+/// Dot commands that are rejected during an interactive transaction, because they would write outside the transaction,
+/// or copy the database without the transaction's changes.
+const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
+
+pub const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
+     .restore FILE";
+
+/// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
+const TRANSACTION_BYTES_MAX: usize = 256 << 20;
+
+/// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
+/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, unless
+/// the transaction contains a query.
+const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
+const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
+
+/// The position of a statement in a script, displayed as `migration.sql:12`.
+#[derive(Debug, Clone)]
+pub struct Location {
+    /// The name of the script.
+    pub path: Rc<str>,
+    /// Line number, starting at 1.
+    pub line: usize,
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.path, self.line)
+    }
+}
+
+/// The shell's side of its session on the server.
+#[derive(Debug)]
+pub struct ShellTransaction {
+    pub state: State,
+    /// The headers for the next request.
+    pub headers: SessionHeaders,
+    /// The headers before the open transaction began. The shell returns to them if it abandons the transaction.
+    pub autocommit_headers: SessionHeaders,
+    /// Set from the start to the end of a transaction that a script began.
+    pub script_syntax: Option<ScriptSyntax>,
+    /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
+    /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
+    pub outer_savepoint: Option<(String, usize)>,
+    pub temp_tables: TempTables,
+    /// Whether any transaction in the input failed or was left open. In line mode, the shell then exits with code 1.
+    pub has_failed: bool,
+}
+
+#[derive(Debug, Default)]
+pub enum State {
+    /// Statements are sent as they are entered, inside or outside a transaction.
+    #[default]
+    Direct,
+    Buffering(BufferedTransaction),
+    /// BEGIN failed, or the transaction was aborted. Contains the first error.
+    Failed(String),
+}
+
+/// How the statements of a script's transaction end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptSyntax {
+    /// BEGIN ended with a semicolon. Every statement of the transaction must then end with a semicolon and may span
+    /// several lines, even in line mode.
+    Semicolons,
+    Lines,
+}
+
+/// A script's transaction, which the shell buffers until COMMIT.
+#[derive(Debug, Default)]
+pub struct BufferedTransaction {
+    pub begin: String,
+    pub statements: Vec<String>,
+    /// The script position of each statement.
+    pub locations: Vec<Option<Location>>,
+    pub bytes: usize,
+}
+
+impl ShellTransaction {
+    /// Starts a new session.
+    pub fn new() -> Self {
+        Self {
+            state: State::Direct,
+            headers: SessionHeaders::new_session(),
+            autocommit_headers: SessionHeaders::new_session(),
+            script_syntax: None,
+            outer_savepoint: None,
+            temp_tables: TempTables::default(),
+            has_failed: false,
+        }
+    }
+
+    /// Returns the token that identifies the session's interactive transaction on the server, or `None` if no such
+    /// transaction is open.
+    pub fn token(&self) -> Option<&str> {
+        self.headers.transaction.as_deref()
+    }
+
+    /// Stores the session state from a response.
+    pub fn update(&mut self, headers: SessionHeaders) {
+        if headers.transaction.is_none() {
+            self.autocommit_headers = headers.clone();
+        }
+        self.headers = headers;
+    }
+
+    /// Returns the prompt marker: `*` for an open transaction and `!` for a failed one.
+    pub fn prompt_marker(&self) -> &'static str {
+        match (&self.state, self.token()) {
+            (State::Failed(_), _) => "!",
+            (_, Some(_)) => "*",
+            (_, None) => "",
+        }
+    }
+
+    /// Returns whether the next statement ends at a semicolon even in line mode, where a statement
+    /// normally ends with its line. This is the case inside a transaction whose BEGIN ended with a semicolon.
+    pub fn uses_semicolons(&self) -> bool {
+        self.script_syntax == Some(ScriptSyntax::Semicolons)
+    }
+
+    /// Fails if the dot command `name` is not allowed in the current transaction state.
+    pub fn check_command_allowed(&self, name: &str) -> Result<(), ClientError> {
+        let advice = match self.script_syntax {
+            Some(_) if !COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION.contains(&name) => {
+                "move it before BEGIN or after COMMIT"
+            }
+            None if !self.is_autocommit() && NON_TRANSACTIONAL_COMMANDS.contains(&name) => {
+                "enter COMMIT or ROLLBACK first"
+            }
+            Some(_) | None => return Ok(()),
+        };
+        Err(ClientError::Usage(format!(
+            "{name} cannot be part of a transaction; {advice}"
+        )))
+    }
+
+    /// Notes that `control` is about to run. Returns COMMIT for a RELEASE that ends the transaction, and otherwise
+    /// `control` itself.
+    pub fn resolve_release(&mut self, control: Control) -> Control {
+        let is_autocommit = self.is_autocommit();
+        match (&control, &mut self.outer_savepoint) {
+            (Control::Savepoint(name), outer) if is_autocommit => *outer = Some((name.clone(), 1)),
+            (_, outer) if is_autocommit => *outer = None,
+            (Control::Savepoint(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count += 1,
+            (Control::Release(name), Some((outer, 1))) if name.eq_ignore_ascii_case(outer) => return Control::Commit,
+            (Control::Release(name), Some((outer, count))) if name.eq_ignore_ascii_case(outer) => *count -= 1,
+            _ => {}
+        }
+        control
+    }
+
+    /// Rolls back the server's transaction, if there is one, and enters the failed state. Returns whether the server
+    /// confirmed the rollback. A transaction that is merely abandoned has no effect either, and eventually times out.
+    pub fn abort(&mut self, client: &ApiClient, error: &str) -> bool {
+        let is_confirmed = self.token().is_none_or(|token| {
+            let request = OutgoingRequest::post("db/transaction/rollback", None).with_timeout(RequestTimeout::Short);
+            let response = client.send(&request.in_transaction(Some(token)));
+            let json = response.and_then(|response| response.error_for_status()?.json());
+            json.is_ok_and(|json| json["error"].is_null())
+        });
+        self.headers = self.autocommit_headers.clone();
+        self.state = State::Failed(error.to_owned());
+        self.has_failed = true;
+        is_confirmed
+    }
+
+    /// If a script's transaction is in progress, fails it with `error`, so that it cannot commit.
+    pub fn fail_script_transaction(&mut self, client: &ApiClient, error: &str) {
+        if self.script_syntax.is_some() && !matches!(self.state, State::Failed(_)) {
+            self.abort(client, error);
+        }
+    }
+
+    /// Returns whether no transaction is open, buffered or failed.
+    pub fn is_autocommit(&self) -> bool {
+        matches!(self.state, State::Direct) && self.token().is_none()
+    }
+}
+
+impl BufferedTransaction {
+    pub fn push(&mut self, statement: &str, location: Option<Location>) -> Result<(), ClientError> {
+        self.bytes += statement.len();
+        if self.bytes > TRANSACTION_BYTES_MAX {
+            return Err(ClientError::Usage(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
+        }
+        self.statements.push(statement.to_owned());
+        self.locations.push(location);
+        Ok(())
+    }
+
+    /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
+    /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
+    /// tables. However, it returns no rows.
+    pub fn needs_load(&self) -> bool {
+        let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
+        let is_query = |text: &String| sql::classify(text) == StatementKind::Query;
+        let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
+        is_large && !self.statements.iter().any(is_query) || self.statements.iter().any(writes_schema)
+    }
+}
