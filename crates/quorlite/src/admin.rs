@@ -86,7 +86,7 @@ pub fn run_rolling_restart_command(args: &[String]) -> anyhow::Result<ExitCode> 
         .map(|host| format!("{}://{host}", endpoints.scheme.name()));
     let mut cluster = RollingRestart {
         urls: urls.collect(),
-        client: ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?,
+        client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
         timeout: arguments.duration("timeout")?.unwrap_or(READY_TIMEOUT_DEFAULT),
     };
     cluster.restart_all_nodes(command)?;
@@ -341,7 +341,7 @@ pub fn run_settings_command(args: &[String]) -> anyhow::Result<ExitCode> {
         _ => return Err(Error::Usage(SETTINGS_USAGE.to_owned()).into()),
     };
     let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let client = ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?;
+    let client = ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?;
     let Some((name, on)) = change else {
         let current = client
             .send(&OutgoingRequest::get("quorlite/settings"))?

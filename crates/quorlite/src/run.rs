@@ -9,13 +9,14 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
+
+use client::Endpoints;
 
 use crate::Error;
 use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
-    CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, Endpoints, INSECURE_FLAG, PASSWORD_FILE_FLAG, USER_FLAG, flag,
+    CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG, USER_FLAG, flag,
     parse_client_settings, parse_endpoints,
 };
 
@@ -104,8 +105,6 @@ const SUBCOMMANDS: &[(&str, &[&str])] = &[
     ("export", &["name", "data"]),
     ("remove", &["name"]),
 ];
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs `quorlite run` with the arguments that follow the subcommand name.
 ///
@@ -204,15 +203,5 @@ fn build_cluster_access(arguments: &CliArgs) -> anyhow::Result<Arc<run::ClusterA
         // Do not pass the arguments, because `--port` is the application's port here.
         None => parse_endpoints(&CliArgs::default(), std::env::var("RQLITE_HOST").ok().as_deref())?,
     };
-    let settings = parse_client_settings(arguments)?;
-    let (scheme, tls) = (endpoints.scheme, settings.tls);
-    let url = |host: &String| format!("{}://{host}{}", scheme.name(), endpoints.prefix);
-    Ok(Arc::new(run::ClusterAccess {
-        nodes: Mutex::new(endpoints.hosts.iter().map(url).collect()),
-        user: settings.user,
-        create_client: Box::new(move || {
-            tls.build_client(scheme, CONNECT_TIMEOUT)
-                .map_err(|error| error.to_string())
-        }),
-    }))
+    Ok(run::ClusterAccess::new(parse_client_settings(arguments, endpoints)?))
 }

@@ -8,6 +8,7 @@ use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use client::ClientSettings;
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
@@ -20,18 +21,21 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKOFF_MIN: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
-/// Creates an HTTP client with the user's TLS settings.
-pub type ClientFactory = dyn Fn() -> Result<reqwest::Client, String> + Send + Sync;
-
 /// How to connect to the cluster.
 pub struct ClusterAccess {
-    /// The base URL of each known node, with a trailing slash. [`ClusterClient::discover_nodes`] appends the nodes that
-    /// it finds.
-    pub nodes: Mutex<Vec<String>>,
-    /// The user name and password for HTTP basic authentication, if any.
-    pub user: Option<(String, String)>,
-    /// Creates an HTTP client with the user's TLS settings. Each [`ClusterClient`] calls this function once.
-    pub create_client: Box<ClientFactory>,
+    /// The base URL of each known node, with a trailing slash.
+    nodes: Mutex<Vec<String>>,
+    settings: ClientSettings,
+}
+
+impl ClusterAccess {
+    /// Prepares to connect with `settings`.
+    pub fn new(settings: ClientSettings) -> Arc<ClusterAccess> {
+        let endpoints = &settings.endpoints;
+        let url = |host: &String| format!("{}://{host}{}", endpoints.scheme.name(), endpoints.prefix);
+        let nodes = Mutex::new(endpoints.hosts.iter().map(url).collect());
+        Arc::new(ClusterAccess { nodes, settings })
+    }
 }
 
 /// A failed request to the cluster.
@@ -75,7 +79,10 @@ impl ClusterClient {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         Ok(ClusterClient {
             access: Arc::clone(access),
-            http: (access.create_client)().map_err(ClusterError::Denied)?,
+            http: access
+                .settings
+                .build_http_client(Duration::from_secs(1))
+                .map_err(|error| ClusterError::Denied(error.to_string()))?,
             runtime: runtime.map_err(|error| {
                 ClusterError::Denied(format!(
                     "could not start the async I/O runtime for the HTTP client: {error}"
@@ -185,8 +192,8 @@ impl ClusterClient {
             Some(body) => self.http.post(&url).header(CONTENT_TYPE, "application/json").body(body),
             None => self.http.get(&url),
         };
-        if let Some((name, password)) = &self.access.user {
-            request = request.basic_auth(name, Some(password));
+        if let Some(credentials) = &self.access.settings.credentials {
+            request = credentials.authorize(request);
         }
         let result = self.runtime.block_on(async {
             let response = request.timeout(self.timeout).send().await?;

@@ -23,16 +23,15 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use client::{ClientSettings, ClientTlsOptions, Endpoints, PORT_DEFAULT, Scheme};
 
 use crate::Error;
 use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::bench::report::{Recorder, Report};
 use crate::bench::run::BenchConnection;
 use crate::bench::workload::{BenchWorkload, WORKLOADS, WorkloadGenerator};
-use crate::client::options::{
-    ClientTlsOptions, Endpoints, PASSWORD_FILE_FLAG, PORT_DEFAULT, Scheme, USER_FLAG, flag, resolve_credentials,
-};
-use crate::client::{self, ApiClient, ClientSettings, OutgoingRequest, Upload};
+use crate::client::options::{PASSWORD_FILE_FLAG, USER_FLAG, flag, resolve_credentials};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
 
 pub use crate::bench::report::BenchFailure;
 
@@ -662,7 +661,8 @@ impl<'a> RqbenchRun<'a> {
             target.add_hosts(address, PORT_DEFAULT);
         }
         let settings = ClientSettings {
-            user: None,
+            endpoints: target,
+            credentials: None,
             timeout: RQBENCH_TIMEOUT,
             tls: ClientTlsOptions::default(),
         };
@@ -680,7 +680,7 @@ impl<'a> RqbenchRun<'a> {
         let batch_size = arguments.number::<u64>("b")?.unwrap_or(1);
         let statements: Vec<&str> = (0..batch_size).map(|_| sql).collect();
         Ok(RqbenchRun {
-            client: ApiClient::new(target, settings)?,
+            client: ApiClient::new(settings)?,
             path,
             body: serde_json::Value::from(statements).to_string(),
             is_queued: arguments.is_set("q"),
@@ -691,9 +691,9 @@ impl<'a> RqbenchRun<'a> {
         })
     }
 
-    fn run(&self) -> Result<(), client::ClientError> {
+    fn run(&self) -> Result<(), ClientError> {
         let mut out = io::stdout();
-        let mut print = |text: String| writeln!(out, "{text}").map_err(client::ClientError::Output);
+        let mut print = |text: String| writeln!(out, "{text}").map_err(ClientError::Output);
         if let Some(sql) = self.setup_sql {
             self.send("db/execute", &serde_json::Value::from(vec![sql]).to_string())?;
         }
@@ -722,7 +722,7 @@ impl<'a> RqbenchRun<'a> {
     }
 
     /// Posts `body` to `path`. Fails if the request or any of its statements reports an error.
-    fn send(&self, path: &str, body: &str) -> Result<(), client::ClientError> {
+    fn send(&self, path: &str, body: &str) -> Result<(), ClientError> {
         let response = self
             .client
             .send(&OutgoingRequest::post(path, Upload::json(body.to_owned())))?
@@ -734,10 +734,10 @@ impl<'a> RqbenchRun<'a> {
             .chain([&response])
             .filter_map(|part| part["error"].as_str());
         if let Some(error) = errors.into_iter().next() {
-            return Err(client::ClientError::Request(error.to_owned()));
+            return Err(ClientError::Request(error.to_owned()));
         }
         if results.is_empty() && !path.contains("queue") {
-            return Err(client::ClientError::Request("response contains no results".to_owned()));
+            return Err(ClientError::Request("response contains no results".to_owned()));
         }
         Ok(())
     }

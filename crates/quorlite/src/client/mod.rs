@@ -24,12 +24,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
+use client::{ClientSettings, Scheme, SettingsError};
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use serde::Deserialize;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::client::options::{ClientTlsOptions, Endpoints, Scheme};
 
 pub use crate::client::upload::Upload;
 pub use reqwest::{Method, StatusCode};
@@ -73,13 +72,14 @@ pub struct ApiClient {
 
 impl ApiClient {
     /// Creates a client, which connects on the first request. Fails if a certificate or key file is unusable.
-    pub fn new(endpoints: Endpoints, settings: ClientSettings) -> Result<ApiClient, ClientError> {
+    pub fn new(settings: ClientSettings) -> Result<ApiClient, ClientError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
             .map_err(ClientError::Runtime)?;
-        let http = settings.tls.build_client(endpoints.scheme, CONNECT_TIMEOUT)?;
+        let http = settings.build_http_client(CONNECT_TIMEOUT)?;
+        let endpoints = settings.endpoints.clone();
         Ok(ApiClient {
             runtime,
             http,
@@ -217,8 +217,8 @@ impl ApiClient {
             return Err(ClientError::Plaintext(url.split('?').next().unwrap_or(url).to_owned()));
         }
         let mut builder = self.http.request(request.method.clone(), url);
-        if let Some((name, password)) = &self.settings.user {
-            builder = builder.basic_auth(name, Some(password));
+        if let Some(credentials) = &self.settings.credentials {
+            builder = credentials.authorize(builder);
         }
         if let Some(state) = &request.session.state {
             builder = builder.header(SESSION_HEADER, state);
@@ -269,16 +269,6 @@ impl ApiClient {
             }
         })
     }
-}
-
-/// Client settings other than the node addresses.
-pub struct ClientSettings {
-    /// User name and password for HTTP Basic authentication.
-    pub user: Option<(String, String)>,
-    /// Timeout for the response headers, and for each later read of the body.
-    pub timeout: Duration,
-    /// TLS settings.
-    pub tls: ClientTlsOptions,
 }
 
 /// A request to a node.
@@ -532,14 +522,9 @@ pub enum ClientError {
         /// The I/O error.
         source: io::Error,
     },
-    /// A certificate or key file is invalid.
-    #[error("{}: {reason}", path.display())]
-    Certificate {
-        /// Path of the file.
-        path: PathBuf,
-        /// Why the file is invalid.
-        reason: String,
-    },
+    /// The connection settings are unusable.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
     /// The output could not be written.
     #[error("{0}")]
     Output(io::Error),

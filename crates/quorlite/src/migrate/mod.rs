@@ -102,7 +102,7 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
     };
     let endpoints = options::parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
     let mut migrator = Migrator {
-        client: ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?,
+        client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
         options: Options {
             timeout: arguments.duration("timeout")?.unwrap_or(TIMEOUT_DEFAULT),
             checks_foreign_keys: !arguments.is_set("skip-foreign-key-check"),

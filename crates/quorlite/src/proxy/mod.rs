@@ -124,16 +124,25 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
         .into());
     }
     let target = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let address = ListenAddress::parse(arguments.value("listen").unwrap_or(DEFAULT_LISTEN_ADDRESS));
+    let address = arguments.value("listen").unwrap_or(DEFAULT_LISTEN_ADDRESS);
     let retry_timeout = arguments.duration("retry-timeout")?.unwrap_or(DEFAULT_RETRY_TIMEOUT);
-    let settings = parse_client_settings(&arguments)?;
-    let http = settings.tls.build_client(target.scheme, nodes::CONNECT_TIMEOUT)?;
+    let settings = parse_client_settings(&arguments, target)?;
+    serve(&settings, address, retry_timeout)
+}
+
+fn serve(settings: &client::ClientSettings, listen: &str, retry_timeout: Duration) -> anyhow::Result<ExitCode> {
+    let address = ListenAddress::parse(listen);
+    let http = settings.build_http_client(nodes::CONNECT_TIMEOUT)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = Listener::bind(&address)
             .await
             .map_err(|error| anyhow::anyhow!("could not listen on {address}: {error}"))?;
-        let nodes = Arc::new(NodePool::new(&target, http.clone(), settings.user));
+        let nodes = Arc::new(NodePool::new(
+            &settings.endpoints,
+            http.clone(),
+            settings.credentials.clone(),
+        ));
         let forwarder = Forwarder::new(http, Arc::clone(&nodes), retry_timeout, listener.is_loopback())?;
         let mut terminated = signal(SignalKind::terminate())?;
         let stopped = async move {

@@ -8,12 +8,12 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
+use client::{Credentials, Endpoints};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use reqwest::StatusCode;
 use tokio::sync::watch;
 
-use crate::client::options::Endpoints;
 use crate::client::{MEMBERS_PATH, Member, parse_members};
 use crate::proxy::log;
 
@@ -70,7 +70,7 @@ struct PoolState {
 /// The nodes of one cluster that the proxy can forward to.
 pub struct NodePool {
     http: reqwest::Client,
-    user: Option<(String, String)>,
+    user: Option<Credentials>,
     /// The URL scheme for all nodes: `https://` or `http://`. A discovered node whose URL has a different scheme is
     /// ignored.
     scheme: String,
@@ -80,7 +80,7 @@ pub struct NodePool {
 
 impl NodePool {
     /// Creates a pool of the nodes in `target`. All of them are initially assumed to be ready.
-    pub fn new(target: &Endpoints, http: reqwest::Client, user: Option<(String, String)>) -> NodePool {
+    pub fn new(target: &Endpoints, http: reqwest::Client, user: Option<Credentials>) -> NodePool {
         let scheme = format!("{}://", target.scheme.name());
         let configured: Vec<String> = target.hosts.iter().map(|host| format!("{scheme}{host}")).collect();
         let (state, _) = watch::channel(PoolState::new(&configured));
@@ -229,7 +229,7 @@ impl NodePool {
     fn build_get_request(&self, url: &str) -> reqwest::RequestBuilder {
         let request = self.http.get(url);
         match &self.user {
-            Some((name, password)) => request.basic_auth(name, Some(password)),
+            Some(credentials) => credentials.authorize(request),
             None => request,
         }
     }

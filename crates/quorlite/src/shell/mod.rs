@@ -26,10 +26,10 @@ use std::time::Duration;
 
 use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
-    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, Endpoints, HOST_FLAG, INSECURE_FLAG,
-    PASSWORD_FILE_FLAG, PORT_FLAG, PREFIX_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
+    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG,
+    PORT_FLAG, PREFIX_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
 };
-use crate::client::{self, ApiClient, ClientError, OutgoingRequest};
+use crate::client::{ApiClient, ClientError, OutgoingRequest};
 use crate::output::table::{RED, colorize};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode, Pager, TerminalSize};
 use crate::results::{CellValue, ResultSummary};
@@ -99,7 +99,7 @@ fn run(name: ProgramName, options: Options) -> ExitCode {
 /// Runs a shell session: the `-e` statements, or the input from stdin if there are none. Returns whether the exit code
 /// should be 1.
 fn run_session(name: ProgramName, source: InputSource, options: Options) -> Result<bool, ClientError> {
-    let client = Rc::new(ApiClient::new(options.endpoints, options.client)?);
+    let client = Rc::new(ApiClient::new(options.client)?);
     let has_statements = !options.statements.is_empty();
     let is_interactive = io::stdout().is_terminal()
         && (has_statements || (source == InputSource::Terminal && input::supports_line_editing()));
@@ -226,7 +226,6 @@ struct Options {
     /// Whether a script continues after an error (`--continue-on-error`).
     continues_on_error: bool,
     has_http_timeout: bool,
-    endpoints: Endpoints,
     client: client::ClientSettings,
     /// The output mode, if a flag sets one.
     mode: Option<OutputMode>,
@@ -249,8 +248,7 @@ impl Options {
             is_version: arguments.is_set("version"),
             continues_on_error: arguments.is_set("continue-on-error"),
             has_http_timeout: arguments.value("http-timeout").is_some(),
-            endpoints: parse_endpoints(&arguments, rqlite_host)?,
-            client: parse_client_settings(&arguments)?,
+            client: parse_client_settings(&arguments, parse_endpoints(&arguments, rqlite_host)?)?,
             mode: parse_mode(&arguments)?,
             statements: arguments.values_of("execute").to_vec(),
             positional: arguments.positional,

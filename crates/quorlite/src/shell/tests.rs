@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::client::options::Scheme;
+use client::{Endpoints, Scheme};
 
 fn parse_options(line: &str, environment: Option<&str>) -> Result<Options, Error> {
     let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
@@ -12,7 +12,7 @@ fn parse_options(line: &str, environment: Option<&str>) -> Result<Options, Error
 
 #[test]
 fn flags_override_the_environment() {
-    let endpoints = |line, environment| parse_options(line, environment).unwrap().endpoints;
+    let endpoints = |line, environment| parse_options(line, environment).unwrap().client.endpoints;
     assert_eq!(endpoints("", None), Endpoints::new(Scheme::Http, "127.0.0.1", 4001));
     assert_eq!(
         endpoints("", Some("https://db.lan")),

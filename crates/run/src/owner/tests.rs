@@ -152,20 +152,12 @@ fn serve_connection(stream: &TcpStream, server: &Mutex<FakeCluster>) -> Option<(
     }
 }
 
-#[expect(
-    deprecated,
-    reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
-)]
 fn make_cluster_access(url: String) -> Arc<ClusterAccess> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let create_client = || {
-        let client = reqwest::Client::builder().no_proxy().tls_certs_only([]);
-        client.build().map_err(|error| error.to_string())
-    };
-    Arc::new(ClusterAccess {
-        nodes: Mutex::new(vec![url]),
-        user: None,
-        create_client: Box::new(create_client),
+    ClusterAccess::new(client::ClientSettings {
+        endpoints: client::Endpoints::parse(&url).unwrap(),
+        credentials: None,
+        timeout: std::time::Duration::from_secs(60),
+        tls: client::ClientTlsOptions::default(),
     })
 }
 

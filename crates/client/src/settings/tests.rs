@@ -1,6 +1,6 @@
 //! Tests for parsing node addresses.
 
-use super::super::*;
+use super::*;
 
 #[test]
 fn parses_rqlite_host() {
