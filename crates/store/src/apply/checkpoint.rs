@@ -33,7 +33,7 @@ pub(super) const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
 const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
-/// When the WAL size reaches this multiple of the checkpoint threshold, open interactive transactions are aborted,
+/// When the WAL has grown by this multiple of the checkpoint threshold, open interactive transactions are aborted,
 /// because their read snapshots prevent the checkpoint from completing.
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
 /// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
@@ -70,6 +70,9 @@ pub(super) struct Checkpoints {
     last_frames: u32,
     /// Whether the WAL had the same size at the previous two calls to [`Self::advance`].
     is_wal_idle: bool,
+    /// WAL size in frames after the latest write that was oversized by itself, or 0 if the WAL contains no such write.
+    /// Only growth beyond this size aborts transactions, because they may have begun after that write.
+    large_write_end_frames: u32,
 }
 
 impl Checkpoints {
@@ -86,6 +89,7 @@ impl Checkpoints {
             retry_at_frames: 0,
             last_frames: 0,
             is_wal_idle: false,
+            large_write_end_frames: 0,
         }
     }
 
@@ -147,8 +151,17 @@ impl Checkpoints {
         in_background: bool,
     ) -> Result<(), Error> {
         let frames = writer.wal_frames();
+        let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {
             self.reset();
+        } else if frames - self.last_frames > self.file_frames_max() {
+            // One large write is tolerated, but a transaction must not pin a series of them.
+            if self.last_frames >= growth_frames_max {
+                self.abort_forks();
+            }
+            // The write may have restarted the WAL, although the WAL is now larger than before.
+            self.reset();
+            self.large_write_end_frames = frames;
         }
         let should_attempt = self.should_attempt(frames);
         self.is_wal_idle = frames == self.last_frames;
@@ -159,10 +172,8 @@ impl Checkpoints {
             return Ok(());
         }
         self.release_snapshots();
-        // Abort transactions only if the WAL has kept growing after an earlier attempt failed to restart it. A single
-        // large write is no reason to abort them, because they may have begun after that write.
-        let is_retry = self.retry_at_frames > 0 && !is_backing_off;
-        if is_retry && frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
+        let is_growing = !self.is_wal_idle && !is_backing_off;
+        if is_growing && frames - self.large_write_end_frames >= growth_frames_max {
             self.abort_forks();
         }
         let remaining = frames.saturating_sub(self.backfilled);
@@ -276,6 +287,7 @@ impl Checkpoints {
         self.backfilled = 0;
         self.remaining = None;
         self.retry_at_frames = 0;
+        self.large_write_end_frames = 0;
     }
 }
 

@@ -102,17 +102,24 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
         }
     };
 
+    // After an ordinary checkpoint, the next write restarts the WAL and also makes it larger than it was.
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture);
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     let _after_large_write = forks.open(&ForkOptions::default()).unwrap();
     run_maintenance(&mut fixture);
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture);
     assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
 
-    let _blocking = forks.open(&ForkOptions::default()).unwrap();
-    for _ in 0..3 {
-        fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
-        run_maintenance(&mut fixture);
+    for (count, bytes) in [(3, 2_000_000), (20, 100_000)] {
+        let _blocking = forks.open(&ForkOptions::default()).unwrap();
+        for _ in 0..count {
+            fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
+            run_maintenance(&mut fixture);
+        }
+        assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
     }
-    assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
 }
 
 /// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next
