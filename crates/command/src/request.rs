@@ -90,6 +90,12 @@ impl SessionContext {
     pub fn setting(&self, bit: u32) -> Option<bool> {
         (self.overridden_settings & bit != 0).then_some(self.enabled_settings & bit != 0)
     }
+
+    /// Overrides the setting with this bit.
+    pub fn set(&mut self, bit: u32, is_on: bool) {
+        self.overridden_settings |= bit;
+        self.enabled_settings = self.enabled_settings & !bit | if is_on { bit } else { 0 };
+    }
 }
 
 /// Metadata about a statement, obtained by preparing it without running it.

@@ -220,6 +220,10 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<OperationResponse, RouteError> {
         let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
+        let (mut session, bit) = (sql.session.unwrap_or_default(), sql::Setting::ForeignKeys.bit());
+        if session.setting(bit).is_none() {
+            session.set(bit, backend.node.enforces_foreign_keys());
+        }
         let query = ConfirmedRead {
             options: QueryOptions {
                 first_only: false,
@@ -228,7 +232,7 @@ impl Service {
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 application_tables: sql.application_tables,
-                session: sql.session.unwrap_or_default(),
+                session,
             },
             statements: mem::take(&mut sql.statements),
             index: confirmed.index,

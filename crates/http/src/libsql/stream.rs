@@ -400,8 +400,8 @@ fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<us
                 let is_rollback = *kind(offset + 1)? == StatementKind::Control(Control::Rollback);
                 return (rolls_back && is_rollback).then_some(offset + 2);
             }
-            StatementKind::Query => offset += 1,
-            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Get(_) | StatementKind::Timeout(_) => {
+            StatementKind::Query | StatementKind::Get(_) => offset += 1,
+            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) => {
                 return None;
             }
             // Only a read-only transaction makes SQLite reject a write.

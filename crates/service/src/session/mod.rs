@@ -128,7 +128,6 @@ impl<'r> Session<'r> {
                 self.state.set(setting, is_on);
                 Ok(succeeded(0, None))
             }
-            (StatementKind::Get(setting), None) if let Some(response) = self.report_setting(setting) => Ok(response),
             (StatementKind::Timeout(milliseconds), _) if self.state.context.is_some() => {
                 self.state.db_timeout_ms = milliseconds.unwrap_or(self.state.db_timeout_ms);
                 let value = i64::try_from(self.state.db_timeout_ms).unwrap_or(i64::MAX);
@@ -261,17 +260,6 @@ impl<'r> Session<'r> {
         if let (Some(context), Some(counters)) = (&mut self.state.context, last) {
             context.counters = counters;
         }
-    }
-
-    /// Returns the result of `PRAGMA name`, unless the database must provide it because the session has not changed the
-    /// setting.
-    fn report_setting(&self, setting: Setting) -> Option<Served<SqlResponse>> {
-        // SQLite has no way to read `case_sensitive_like`.
-        let is_on = self
-            .state
-            .get(setting)
-            .filter(|_| setting != Setting::CaseSensitiveLike)?;
-        Some(single_value(setting.name(), is_on.into()))
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {

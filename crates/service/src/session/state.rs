@@ -87,9 +87,7 @@ impl SessionState {
     /// Overrides `setting` for the rest of the session.
     pub fn set(&mut self, setting: Setting, is_on: bool) {
         if let Some(context) = &mut self.context {
-            context.overridden_settings |= setting.bit();
-            context.enabled_settings &= !setting.bit();
-            context.enabled_settings |= if is_on { setting.bit() } else { 0 };
+            context.set(setting.bit(), is_on);
         }
     }
 

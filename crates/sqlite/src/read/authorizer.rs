@@ -150,6 +150,8 @@ pub(crate) struct AuthorizedStatement<'s, 'q> {
     pub(crate) is_pragma: bool,
     /// Whether the statement runs `integrity_check` or `quick_check`.
     pub(crate) checks_integrity: bool,
+    /// Whether the statement reads or changes a [`sql::Setting`], or its result depends on one.
+    pub(crate) uses_settings: bool,
 }
 
 /// Why a statement could not be prepared.
@@ -171,6 +173,7 @@ struct AuthorizerState {
     /// Set if the statement contains a query, and can therefore contain a join.
     has_select: bool,
     checks_integrity: bool,
+    uses_settings: bool,
     /// The value that the statement assigns to `foreign_keys`.
     foreign_keys: Option<bool>,
     /// Set if the statement has any action other than a PRAGMA.
@@ -328,7 +331,7 @@ impl ReadAuthorizer {
         let state = self.state.lock();
         match prepared {
             Ok((mut statement, tail)) => {
-                if state.has_pragma || state.has_application_table || state.checks_integrity {
+                if state.has_pragma || state.has_application_table || state.uses_settings {
                     // Do not cache these statements, because a cached statement is not prepared or authorized again. A
                     // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached read of
                     // application tables could be run by a client that may not read them.
@@ -345,6 +348,7 @@ impl ReadAuthorizer {
                     tail,
                     is_pragma: state.has_pragma && !state.has_non_pragma_action,
                     checks_integrity: state.checks_integrity,
+                    uses_settings: state.uses_settings,
                 })
             }
             Err(error) => Err(match &state.denied {
@@ -415,14 +419,16 @@ impl ReadAuthorizer {
     }
 }
 
-/// Returns whether `action` runs an integrity check, as a PRAGMA or as a table-valued function.
-fn is_integrity_check(action: &AuthAction<'_>) -> bool {
-    let (name, checks) = match action {
-        AuthAction::Pragma { pragma_name, .. } => (pragma_name, ["integrity_check", "quick_check"]),
-        AuthAction::Read { table_name, .. } => (table_name, ["pragma_integrity_check", "pragma_quick_check"]),
-        _ => return false,
-    };
-    checks.iter().any(|check| name.eq_ignore_ascii_case(check))
+/// Returns the name of the PRAGMA that `action` runs, as a statement or as a table-valued function.
+fn pragma_name<'a>(action: &AuthAction<'a>) -> Option<&'a str> {
+    match *action {
+        AuthAction::Pragma { pragma_name, .. } => Some(pragma_name),
+        AuthAction::Read { table_name, .. } => {
+            let (prefix, name) = table_name.split_once('_')?;
+            prefix.eq_ignore_ascii_case("pragma").then_some(name)
+        }
+        _ => None,
+    }
 }
 
 impl AuthorizerState {
@@ -430,7 +436,11 @@ impl AuthorizerState {
         if self.is_internal {
             return Authorization::Allow;
         }
-        self.checks_integrity |= is_integrity_check(action);
+        if let Some(name) = pragma_name(action) {
+            self.checks_integrity |= sql::is_one_of(name, &["integrity_check", "quick_check"]);
+            // An integrity check honors `ignore_check_constraints`.
+            self.uses_settings |= self.checks_integrity || sql::Setting::from_name(name).is_some();
+        }
         match action {
             AuthAction::Select => self.has_select = true,
             AuthAction::Pragma {

@@ -31,6 +31,7 @@ use command::request::{SessionContext, SessionCounters, StatementDescription};
 use command::rows::{Columns, ResultEnd, RowSink};
 use command::{fault, request};
 use parking_lot::Mutex;
+use rusqlite::config::DbConfig;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
 use sql::Setting;
@@ -96,6 +97,10 @@ pub struct Reader {
     age_max: Duration,
     /// The counters of the session whose query is running.
     counters: Arc<Mutex<SessionCounters>>,
+    /// The session whose query is running.
+    session: SessionContext,
+    /// Whether the running query may have changed a setting, which then takes precedence over the session's value.
+    has_changed_settings: Cell<bool>,
     is_like_case_sensitive: bool,
 }
 
@@ -153,6 +158,8 @@ impl Reader {
         let counters = install_counter_functions(&connection)?;
         Ok(Self {
             counters,
+            session: SessionContext::default(),
+            has_changed_settings: Cell::new(false),
             is_like_case_sensitive: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             monitor,
@@ -321,6 +328,7 @@ impl Reader {
 
     /// Applies the part of a session that can affect a query.
     fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
+        self.session = *session;
         *self.counters.lock() = session.counters;
         let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
         if self.is_like_case_sensitive != is_case_sensitive {
@@ -331,6 +339,23 @@ impl Reader {
             let result = self.authorizer.bypass(|| self.connection().execute_batch(&pragma));
             result.map_err(Error::sqlite("apply the session's settings"))?;
             self.is_like_case_sensitive = is_case_sensitive;
+        }
+        Ok(())
+    }
+
+    /// Applies the session's other settings, which only PRAGMAs can observe. This is not done for every query, because
+    /// changing a setting invalidates all prepared statements.
+    fn apply_pragma_settings(&self) -> rusqlite::Result<()> {
+        for setting in Setting::ALL {
+            let is_on = self.session.setting(setting.bit()).unwrap_or_default();
+            match setting {
+                Setting::CaseSensitiveLike => {}
+                // SQLite ignores this PRAGMA inside a transaction, and every read runs in one.
+                Setting::ForeignKeys => {
+                    (self.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
+                }
+                _ => (self.connection()).execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
+            }
         }
         Ok(())
     }
@@ -484,6 +509,15 @@ impl Reader {
             return Ok((None, ""));
         }
         let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
+        if prepared.as_ref().is_ok_and(|prepared| prepared.uses_settings) && !self.has_changed_settings.get() {
+            // A PRAGMA is evaluated while it is prepared, so it has to be prepared again.
+            drop(prepared);
+            self.authorizer
+                .bypass(|| self.apply_pragma_settings())
+                .map_err(to_sql_error)?;
+            prepared = self.authorizer.prepare(&self.cached_connection, sql);
+            self.has_changed_settings.set(self.authorizer.is_tainted());
+        }
         if prepared.as_ref().is_ok_and(|prepared| prepared.checks_integrity) {
             drop(prepared);
             // FTS5 would compare the table with the index structure that it cached during an earlier query, and report

@@ -196,6 +196,12 @@ impl Node {
         self.propose(Command::new(Some(abort)), timeout)
     }
 
+    /// Returns the cluster's foreign key setting, which applies to sessions that do not override it.
+    pub fn enforces_foreign_keys(&self) -> bool {
+        let published = &self.inner.raft_node.progress.apply_status;
+        published.enforces_foreign_keys.load(Ordering::Relaxed)
+    }
+
     /// Returns the maximum number of open transactions on this node.
     pub fn transactions_max(&self) -> usize {
         self.inner.config.transactions.open_max
@@ -397,12 +403,9 @@ impl InteractiveTransaction {
             timeout: deadline.saturating_duration_since(Instant::now()),
         };
         self.node.confirm_read(read).await?;
-        let published = &inner.raft_node.progress.apply_status;
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
-            foreign_keys: self
-                .foreign_keys
-                .unwrap_or_else(|| published.enforces_foreign_keys.load(Ordering::Relaxed)),
+            foreign_keys: self.foreign_keys.unwrap_or_else(|| self.node.enforces_foreign_keys()),
             counters,
         };
         let forks = inner.databases.forks();
