@@ -87,21 +87,21 @@ impl ClassifiedStatement {
 /// Returns one value for each of a statement's parameters, whose names are `names`.
 ///
 /// A named argument matches the parameter with exactly its name, e.g. `:id`, or else any parameter with the same name
-/// after the prefix, e.g. `@id`. Named arguments that match no parameter are ignored.
+/// after the prefix, e.g. `@id`. One argument can fill several parameters.
 fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter>, HranaError> {
     let Arguments { positional, named } = arguments;
     let invalid = |message: String| HranaError::new("ARGS_INVALID", message);
-    if named.is_empty() {
-        let (expected, given) = (names.len(), positional.len());
-        if given != expected {
-            let problem = if given < expected { "not enough" } else { "too many" };
-            return Err(invalid(format!("{problem} args: expected {expected}, got {given}")));
-        }
-        return Ok(positional.into_iter().map(Parameter::positional).collect());
-    }
-    if !positional.is_empty() {
+    if !named.is_empty() && !positional.is_empty() {
         let message = "a statement cannot have both positional and named arguments";
         return Err(HranaError::new("ARGS_BOTH_POSITIONAL_AND_NAMED", message));
+    }
+    let (expected, given) = (names.len(), positional.len() + named.len());
+    if given > expected || given < expected && named.is_empty() {
+        let problem = if given < expected { "not enough" } else { "too many" };
+        return Err(invalid(format!("{problem} args: expected {expected}, got {given}")));
+    }
+    if named.is_empty() {
+        return Ok(positional.into_iter().map(Parameter::positional).collect());
     }
     let exact: HashMap<&str, _> = named.iter().map(|(name, value)| (name.as_str(), value)).collect();
     let bare: HashMap<&str, _> = named.iter().map(|(name, value)| (bare_name(name), value)).collect();

@@ -819,12 +819,14 @@ async fn arguments_must_match_the_parameters() {
         named("$1"),
         named("$2"),
         json!({ "sql": "SELECT ?", "args": [value, value] }),
+        json!({ "sql": "SELECT :a", "named_args": [{ "name": "a", "value": value }, { "name": "b", "value": value }] }),
     ];
     let requests = json!(statements.map(|statement| json!({ "type": "execute", "stmt": statement })));
     let results = &post_pipeline(&server, &Value::Null, requests).await["results"];
     assert_eq!(results[0]["response"]["result"]["rows"][0][0], value);
     assert_eq!(results[1]["error"]["code"], "ARGS_INVALID");
     assert_eq!(results[2]["error"]["code"], "ARGS_INVALID");
+    assert_eq!(results[3]["error"]["message"], "too many args: expected 1, got 2");
 }
 
 #[tokio::test]
