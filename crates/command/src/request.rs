@@ -369,6 +369,10 @@ pub struct StatementResult {
     /// The session's counters after the statement. Present only if the request has a [`SessionContext`].
     #[prost(message, optional, tag = "12")]
     pub counters: Option<SessionCounters>,
+    /// Whether a TEMP table exists after the statement. Reported for each statement of an interactive transaction, and
+    /// for the last statement of a request that has a [`SessionContext`].
+    #[prost(bool, tag = "13")]
+    pub has_temp_table: bool,
 }
 
 impl StatementResult {

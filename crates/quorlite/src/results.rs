@@ -37,6 +37,8 @@ pub struct ResultSummary {
     pub types: Vec<String>,
     /// The statement's error message. A statement can fail after it has already returned some rows.
     pub error: Option<String>,
+    /// The name of the error's result code, e.g. `SQLITE_INTERRUPT`. Empty if the server does not report one.
+    pub sqlite_code: String,
     /// Number of rows that a write changed.
     pub rows_affected: i64,
     /// Rowid of the most recently inserted row, as reported by the server.
@@ -194,6 +196,7 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
                     map.next_value_seed(RowsVisitor(state))?;
                 }
                 "error" => summary.error = map.next_value()?,
+                "sqlite_code" => summary.sqlite_code = map.next_value()?,
                 "rows_affected" => summary.rows_affected = map.next_value()?,
                 "last_insert_id" => summary.last_insert_id = map.next_value()?,
                 "time" => summary.time = map.next_value()?,

@@ -118,7 +118,9 @@ impl Service {
             .clone()
             .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
         let reply = match (error.kind(), key) {
-            (FailureKind::WriteTimeout, _) => make_timeout_reply(&sql, error),
+            (FailureKind::WriteTimeout, _) => {
+                make_rejected_reply(&sql, SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))
+            }
             (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
                 let caller = Caller {
                     timeout,
@@ -280,19 +282,13 @@ pub(crate) fn is_aborted(reply: &WriteReply) -> bool {
     reply.error.as_ref().is_some_and(|error| error.code == ABORTED_CODE)
 }
 
-/// Returns the reply for a write that timed out. The whole request was discarded, so every statement reports `error`.
-/// An atomic request stops at its first error.
-fn make_timeout_reply(sql: &SqlRequest, error: &Error) -> WriteReply {
+/// Returns the reply for a request that had no effect, e.g. because it timed out. Every statement reports `error`,
+/// except that an atomic request stops at its first error.
+pub(crate) fn make_rejected_reply(sql: &SqlRequest, error: SqlError) -> WriteReply {
     let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
     let count = if sql.atomic { 1 } else { statements.count().max(1) };
     WriteReply {
-        outcomes: vec![
-            StatementResult::new(OutcomeKind::Error(SqlError::with_code(
-                SQLITE_INTERRUPT,
-                error.to_string()
-            )));
-            count
-        ],
+        outcomes: vec![StatementResult::new(OutcomeKind::Error(error)); count],
         ..WriteReply::default()
     }
 }

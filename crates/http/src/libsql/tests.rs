@@ -797,7 +797,7 @@ async fn transaction_control_follows_sqlite() {
         ("INSERT INTO t VALUES(1)", None),
         ("COMMIT these words", Some("SQL_INPUT_ERROR")),
         ("INSERT OR ROLLBACK INTO t VALUES(1)", Some("SQLITE_CONSTRAINT")),
-        ("CREATE TEMP TABLE copy(a)", Some("SQLITE_UNKNOWN")),
+        ("CREATE TEMP TABLE copy(a)", Some("SQLITE_MISUSE")),
         ("BEGIN", None),
         ("CREATE TEMP TABLE copy(a)", None),
         ("INSERT INTO t VALUES(1)", None),
@@ -808,6 +808,72 @@ async fn transaction_control_follows_sqlite() {
         assert_eq!(result["code"].as_str(), *code, "{sql}: {result}");
     }
     assert!(results[5]["message"].as_str().unwrap().contains("run BEGIN"));
+}
+
+#[tokio::test]
+async fn the_first_write_after_a_commit_has_dropped_a_temp_table_fails() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    let create = "CREATE TEMP TABLE copy(a INTEGER PRIMARY KEY AUTOINCREMENT)";
+    for (statements, is_lost) in [
+        (&["BEGIN", create, "COMMIT"][..], true),
+        (&["SAVEPOINT a", create, "RELEASE a", "SELECT 1", "BEGIN"], true),
+        (
+            &[
+                "BEGIN",
+                create,
+                "SAVEPOINT a",
+                "DROP TABLE copy",
+                "ROLLBACK TO a",
+                "COMMIT",
+            ],
+            true,
+        ),
+        (
+            &[
+                "BEGIN",
+                create,
+                "ALTER TABLE copy RENAME TO b",
+                "DROP TABLE b",
+                "COMMIT",
+            ],
+            false,
+        ),
+        (&["BEGIN", "SAVEPOINT a", create, "ROLLBACK TO a", "COMMIT"], false),
+        (&["BEGIN", create, "ROLLBACK"], false),
+    ] {
+        let writes = ["DELETE FROM t", "DELETE FROM t", "ROLLBACK"];
+        let results = execute_on_one_stream(&server, &[statements, &writes].concat()).await;
+        let codes: Vec<_> = results.iter().map(|result| result["code"].as_str()).collect();
+        let mut expected = vec![None; statements.len() + 2];
+        expected[statements.len()] = is_lost.then_some("SQLITE_MISUSE");
+        assert_eq!(codes[..expected.len()], expected, "{statements:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_read_only_batch_reports_the_settings_of_its_stream() {
+    let server = TestServer::start_leader().await;
+    let read = "SELECT foreign_keys || recursive_triggers FROM pragma_foreign_keys, pragma_recursive_triggers";
+    for (setting, expected) in [("recursive_triggers=ON", "11"), ("foreign_keys=OFF", "00")] {
+        let statements = ["BEGIN", "PRAGMA foreign_keys", read, "COMMIT", "ROLLBACK"];
+        let ok = |step: usize| json!({ "type": "ok", "step": step });
+        let conditions = [
+            Value::Null,
+            ok(0),
+            ok(1),
+            ok(2),
+            json!({ "type": "not", "cond": ok(3) }),
+        ];
+        let to_step = |(sql, condition)| json!({ "stmt": { "sql": sql }, "condition": condition });
+        let steps: Vec<Value> = statements.into_iter().zip(conditions).map(to_step).collect();
+        let batch = json!({ "type": "batch", "batch": { "steps": steps } });
+        let requests = json!([make_execute_request(&format!("PRAGMA {setting}")), batch]);
+        let response = post_pipeline(&server, &Value::Null, requests).await;
+        let results = &response["results"][1]["response"]["result"]["step_results"];
+        assert_eq!(results[1]["rows"][0][0]["value"], expected[..1], "{response}");
+        assert_eq!(results[2]["rows"][0][0]["value"], expected, "{response}");
+    }
 }
 
 #[tokio::test]

@@ -17,7 +17,6 @@ mod schema;
 mod script;
 mod session;
 mod statement;
-mod temp_tables;
 mod transaction;
 mod transaction_state;
 mod transfer;

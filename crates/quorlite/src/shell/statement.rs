@@ -19,10 +19,21 @@ use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
 /// The outcome of a request.
 #[derive(Debug)]
 pub struct RequestOutcome {
-    /// The index and error of the first failed statement.
-    pub error: Option<(usize, String)>,
+    /// The error of the first failed statement.
+    pub error: Option<StatementError>,
     /// Whether the error rolled back earlier writes in the batch.
     pub is_rolled_back: bool,
+}
+
+/// The error of one statement in a request.
+#[derive(Debug)]
+pub struct StatementError {
+    /// The index of the statement in the request.
+    pub position: usize,
+    /// The name of SQLite's result code.
+    pub code: String,
+    /// The server's error message.
+    pub message: String,
 }
 
 /// Statements that are sent as one request.
@@ -165,19 +176,7 @@ pub fn send_and_print(
     let warnings = std::mem::take(&mut printer.warnings);
     let is_rolled_back = printer.has_successful_write && !errors.is_empty();
     drop(printer);
-    if !errors.is_empty() {
-        session.record_error();
-    }
-    for (at, error) in &errors {
-        if let Some(location) = batch.locations.get(*at) {
-            session.location.clone_from(location);
-        }
-        if screen.is_some() {
-            print_error_details(session, texts.get(*at).copied().unwrap_or_default(), error)?;
-        } else if source == InputSource::Script {
-            session.print_error(&format!("Error: {error}"))?;
-        }
-    }
+    report_statement_errors(session, batch, &errors)?;
     for warning in warnings {
         session.print_error(&format!("Warning: {warning}"))?;
     }
@@ -188,6 +187,32 @@ pub fn send_and_print(
             is_rolled_back,
         }),
     }
+}
+
+/// Counts and prints the `errors` of `batch`, unless they were already printed among its results.
+fn report_statement_errors(
+    session: &mut Session,
+    batch: &StatementBatch<'_>,
+    errors: &[StatementError],
+) -> Result<(), ClientError> {
+    if !errors.is_empty() {
+        session.record_error();
+    }
+    for error in errors {
+        // The server reports a TEMP table that does not last as long as the script expects. Stop even if the script
+        // ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
+        session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
+        if let Some(location) = batch.locations.get(error.position) {
+            session.location.clone_from(location);
+        }
+        if session.terminal_size().is_some() {
+            let statement = batch.texts.get(error.position).copied().unwrap_or_default();
+            print_error_details(session, statement, &error.message)?;
+        } else if session.source == InputSource::Script {
+            session.print_error(&format!("Error: {}", error.message))?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns how long to wait for the response to `batch`. Giving up would cancel a write that is still allowed to run.
@@ -235,10 +260,10 @@ struct ResultPrinter<'s> {
     shows_timer: bool,
     shows_last_insert_id: bool,
     renderer: Option<Box<dyn Renderer>>,
-    /// Statement errors, each with the index of its result. In a terminal, they are printed after all results, because
+    /// Statement errors. In a terminal, they are printed after all results, because
     /// finding an error's position in the SQL may take another request. In a script, they are also printed last, to
     /// stderr.
-    errors: Vec<(usize, String)>,
+    errors: Vec<StatementError>,
     warnings: Vec<String>,
     result_count: usize,
     /// "N rows affected" lines. They are buffered until the next table or the end of the response, because a later
@@ -285,7 +310,11 @@ impl ResultSink for ResultPrinter<'_> {
             if self.screen.is_none() && self.source != InputSource::Script {
                 writeln!(self.out, "Error: {error}")?;
             }
-            self.errors.push((self.result_count - 1, error));
+            self.errors.push(StatementError {
+                position: self.result_count - 1,
+                code: summary.sqlite_code,
+                message: error,
+            });
             self.row_count_lines.clear();
             return Ok(());
         }

@@ -58,15 +58,6 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
     let statements: Vec<&str> = sql::split_statements(text).map(syntax::to_sqlite_syntax).collect();
     let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
-        if !is_typed {
-            let temp_tables = &mut session.transaction.temp_tables;
-            statements
-                .iter()
-                .try_for_each(|statement| temp_tables.check(statement))?;
-            for statement in &statements {
-                temp_tables.record(statement);
-            }
-        }
         return run_in_one_request(session, text, &statements);
     }
     let syntax = match sql::is_complete(text) {
@@ -83,17 +74,8 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         if session.should_stop_script(errors_before) {
             break;
         }
-        if !is_typed && session.transaction.is_autocommit() {
-            let checked = session.transaction.temp_tables.check(statement);
-            // Stop even if errors are ignored, or the statements after a rejected BEGIN would run one by one.
-            session.is_aborted |= checked.is_err() && session.source != InputSource::Terminal;
-            checked?;
-            if syntax::is_meant_to_begin(statement) {
-                session.transaction.script_syntax = Some(syntax);
-            }
-        }
-        if !is_typed {
-            session.transaction.temp_tables.record(statement);
+        if !is_typed && session.transaction.is_autocommit() && syntax::is_meant_to_begin(statement) {
+            session.transaction.script_syntax = Some(syntax);
         }
         let outcome = run_statement(session, statement);
         if session.transaction.is_autocommit() {
@@ -252,10 +234,9 @@ fn begin(session: &mut Session, statement: &str) -> Result<(), ClientError> {
 fn run_in_transaction(session: &mut Session, batch: &StatementBatch<'_>) -> Result<(), ClientError> {
     let outcome = send_batch(session, batch);
     match &outcome {
-        Ok(RequestOutcome {
-            error: Some((_, error)),
-            ..
-        }) => session.transaction.fail_script_transaction(&session.client, error),
+        Ok(RequestOutcome { error: Some(error), .. }) => session
+            .transaction
+            .fail_script_transaction(&session.client, &error.message),
         // Status 409 means that the transaction has ended on the server. The response body contains the reason.
         Err(ClientError::Status { status, body }) if *status == StatusCode::CONFLICT => {
             let response: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
@@ -422,9 +403,9 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         }
         failure => failure,
     })?;
-    let Some((at, error)) = result.error else { return Ok(()) };
-    let statement = texts.get(at).copied().unwrap_or_default();
-    let hint = if error.starts_with("execute timeout") {
+    let Some(error) = result.error else { return Ok(()) };
+    let statement = texts.get(error.position).copied().unwrap_or_default();
+    let hint = if error.code == "SQLITE_INTERRUPT" {
         "; raise the limit with a command such as .timeout 1h"
     } else {
         ""

@@ -7,7 +7,6 @@ use std::rc::Rc;
 use sql::{Control, Pragma, StatementKind};
 
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders};
-use crate::shell::temp_tables::TempTables;
 
 #[cfg(test)]
 mod tests;
@@ -27,7 +26,7 @@ const TRANSACTION_BYTES_MAX: usize = 256 << 20;
 
 /// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
 /// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, unless
-/// the transaction contains a query.
+/// the transaction contains a query or creates a TEMP table.
 const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
 const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
@@ -59,7 +58,6 @@ pub struct ShellTransaction {
     /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
     /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
     pub outer_savepoint: Option<(String, usize)>,
-    pub temp_tables: TempTables,
     /// Whether any transaction in the input failed or was left open. In line mode, the shell then exits with code 1.
     pub has_failed: bool,
 }
@@ -102,7 +100,6 @@ impl ShellTransaction {
             autocommit_headers: SessionHeaders::new_session(),
             script_syntax: None,
             outer_savepoint: None,
-            temp_tables: TempTables::default(),
             has_failed: false,
         }
     }
@@ -208,11 +205,12 @@ impl BufferedTransaction {
 
     /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
     /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
-    /// tables. However, it returns no rows.
+    /// tables. However, it returns no rows, and does not report leftover TEMP tables to the session.
     pub fn needs_load(&self) -> bool {
         let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let is_query = |text: &String| sql::classify(text) == StatementKind::Query;
+        let needs_session =
+            |text: &String| matches!(sql::classify(text), StatementKind::Query | StatementKind::CreateTemp);
         let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
-        is_large && !self.statements.iter().any(is_query) || self.statements.iter().any(writes_schema)
+        is_large && !self.statements.iter().any(needs_session) || self.statements.iter().any(writes_schema)
     }
 }

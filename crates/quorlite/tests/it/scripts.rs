@@ -115,8 +115,23 @@ fn a_temp_table_never_vanishes_in_the_middle_of_a_script() {
         "COMMIT; BEGIN;\nDELETE FROM User;\nCOMMIT;\n",
     ] {
         let (code, _, stderr) = run_script(node.shell_command(&[]), format!("{copy}{rest}"));
-        assert!(code == 1 && stderr.contains("TEMP table copy was dropped"), "{stderr}");
+        assert!(code == 1 && stderr.contains("a TEMP table was dropped"), "{stderr}");
         assert_eq!(query_user_ids(&node), "3 4");
+    }
+    // Scripts that otherwise continue after an error must stop too.
+    for script in [
+        rebuild,
+        &format!("{copy}COMMIT;\nDELETE FROM Post;\nDELETE FROM User;\n"),
+    ] {
+        for shell in [
+            node.rqlite_shell_command(&[]),
+            node.shell_command(&["--continue-on-error"]),
+        ] {
+            assert_eq!(
+                (run_script(shell, script).0, query_user_ids(&node).as_str()),
+                (1, "3 4")
+            );
+        }
     }
     let script = format!("{copy}DROP TABLE IF EXISTS temp.\"copy\";\nCOMMIT;\nDELETE FROM User WHERE id = 3;\n");
     let (code, _, stderr) = run_script(node.shell_command(&[]), script);

@@ -17,10 +17,13 @@
 //!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
 //!   be committed individually.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
+//! * A TEMP table never vanishes unnoticed. It lasts only until its transaction commits, whereas SQLite would keep it.
+//!   A script that copies a table to a TEMP table, commits, and then drops the original would lose both copies. CREATE
+//!   TEMP is therefore rejected outside a transaction, and so is the first write after a commit has dropped such a table.
 
 mod state;
 
-use command::error::SqlError;
+use command::error::{SQLITE_MISUSE, SqlError};
 use command::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, Row, Statement, StatementDescription, StatementResult, Value,
     WriteCounters, WriteReply,
@@ -28,6 +31,7 @@ use command::request::{
 use sql::{BeginMode, Control, Setting, StatementKind};
 
 use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
+use crate::sql::make_rejected_reply;
 use crate::transaction::{BeginTransaction, TransactionReply, TransactionToken};
 use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
 
@@ -35,6 +39,8 @@ pub use self::state::SessionState;
 
 const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the end of its transaction; run BEGIN before you create it, and COMMIT after \
      its last use";
+const TEMP_TABLE_LOST_MESSAGE: &str = "statement not run because a TEMP table was dropped when its transaction ended; move COMMIT after the last use \
+     of the table, and drop the table before COMMIT; if you no longer need the table, retry the statement";
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
@@ -136,8 +142,7 @@ impl<'r> Session<'r> {
             (_, transaction) => {
                 let changes = match self.find_changes(&sql.statements) {
                     Ok(changes) => changes,
-                    Err(message) if sql.statements.len() == 1 => return Ok(failed(message)),
-                    Err(message) => return Err(Error::new(FailureKind::Rejected, message)),
+                    Err(error) => return Ok(local_reply(make_rejected_reply(&sql, error))),
                 };
                 let served = match transaction {
                     Some(token) => self.run_in_transaction(token, kind, sql).await?,
@@ -201,9 +206,9 @@ impl<'r> Session<'r> {
         })
     }
 
-    /// Finds the statements that will change the session if they succeed. Returns an error message if the session
+    /// Finds the statements that will change the session if they succeed. Fails if the session
     /// cannot run one of the statements.
-    fn find_changes(&self, statements: &[Statement]) -> Result<SessionChanges, &'static str> {
+    fn find_changes(&mut self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
         if self.state.context.is_none() {
             return Ok(Vec::new());
         }
@@ -221,17 +226,21 @@ impl<'r> Session<'r> {
                     is_in_transaction = self.state.transaction.is_some();
                 }
                 StatementKind::Control(_) if !has_savepoints => {}
-                StatementKind::Control(_) if !is_single => return Err(SAVEPOINT_NOT_SEPARATE_MESSAGE),
+                StatementKind::Control(_) if !is_single => return Err(SqlError::new(SAVEPOINT_NOT_SEPARATE_MESSAGE)),
                 StatementKind::Control(Control::Savepoint(name)) if !self.state.has_room_for_savepoint(name) => {
-                    return Err(TOO_MANY_SAVEPOINTS_MESSAGE);
+                    return Err(SqlError::new(TOO_MANY_SAVEPOINTS_MESSAGE));
                 }
-                // The object would be gone by the next request, which often drops the table that it is a copy of.
                 StatementKind::CreateTemp if !is_in_transaction && !self.is_last_request => {
-                    return Err(TEMP_NEEDS_TRANSACTION_MESSAGE);
+                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_NEEDS_TRANSACTION_MESSAGE));
                 }
                 // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
                 StatementKind::Set(Setting::ForeignKeys, _) if is_in_transaction => {}
                 StatementKind::Set(..) | StatementKind::Control(_) => changes.push((position, kind)),
+                StatementKind::Query | StatementKind::Get(_) | StatementKind::Timeout(_) => {}
+                _ if self.state.has_lost_temp_table => {
+                    self.state.has_lost_temp_table = false;
+                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_LOST_MESSAGE));
+                }
                 _ => {}
             }
             Ok(())
@@ -256,9 +265,13 @@ impl<'r> Session<'r> {
                 _ => {}
             }
         }
-        let last = results.and_then(|results| results.last()?.counters);
-        if let (Some(context), Some(counters)) = (&mut self.state.context, last) {
-            context.counters = counters;
+        let (Some(context), Some(last)) = (&mut self.state.context, results.and_then(|results| results.last())) else {
+            return;
+        };
+        context.counters = last.counters.unwrap_or(context.counters);
+        match self.state.transaction {
+            Some(_) => self.state.has_temp_table = last.has_temp_table,
+            None => self.state.has_lost_temp_table |= last.has_temp_table,
         }
     }
 
@@ -342,7 +355,10 @@ impl<'r> Session<'r> {
         } else {
             self.service.commit(self.caller, token).await
         };
-        match committed.as_ref().map_err(Error::kind) {
+        let outcome = committed.as_ref().map_err(Error::kind);
+        let may_be_committed = matches!(outcome, Ok(_) | Err(FailureKind::Unknown));
+        self.state.has_lost_temp_table |= self.state.has_temp_table && may_be_committed;
+        match outcome {
             Err(FailureKind::Rejected | FailureKind::Unauthorized) => {}
             Ok(_) => self.state.set_transaction(None),
             Err(_) => {
@@ -414,10 +430,13 @@ fn single_value(column: &str, value: i64) -> Served<SqlResponse> {
 }
 
 fn single_result(outcome: OutcomeKind) -> Served<SqlResponse> {
-    let reply = WriteReply {
+    local_reply(WriteReply {
         outcomes: vec![StatementResult::new(outcome)],
         ..WriteReply::default()
-    };
+    })
+}
+
+fn local_reply(reply: WriteReply) -> Served<SqlResponse> {
     Served {
         response: SqlResponse::Reply(reply),
         served_by: None,

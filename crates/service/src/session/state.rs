@@ -48,6 +48,12 @@ pub struct SessionState {
     /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
     #[prost(uint64, tag = "7")]
     pub(super) db_timeout_ms: u64,
+    /// Whether the open transaction has a TEMP table.
+    #[prost(bool, tag = "20")]
+    pub(super) has_temp_table: bool,
+    /// Whether a commit has dropped a TEMP table, and the client has not been told yet.
+    #[prost(bool, tag = "21")]
+    pub(super) has_lost_temp_table: bool,
 }
 
 impl SessionState {
@@ -70,7 +76,7 @@ impl SessionState {
         self.transaction = token;
         if token.is_none() {
             self.savepoints.clear();
-            (self.has_unsent_settings, self.is_aborted) = (false, false);
+            (self.has_unsent_settings, self.is_aborted, self.has_temp_table) = (false, false, false);
         }
     }
 

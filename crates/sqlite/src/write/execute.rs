@@ -336,8 +336,22 @@ impl<'a> EntryExecutor<'a> {
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
+        let has_temp_table = self.request.session.is_some() && self.has_temp_table()?;
+        if let Some(last) = self.outcomes.last_mut() {
+            last.has_temp_table = has_temp_table;
+        }
         self.store_counters();
         Ok(AttemptOutcome::Done(self.into_executed_entry(request_error)))
+    }
+
+    /// Returns whether the statements so far have created a TEMP table and not dropped it.
+    pub(super) fn has_temp_table(&self) -> Result<bool, Error> {
+        if !self.flags.has(StatementFlags::TEMP) || self.engine.is_rolled_back() {
+            return Ok(false);
+        }
+        let tables = self.engine.read_table_definitions(StatementFlags::TEMP)?;
+        // SQLite's own tables, such as `sqlite_sequence`, cannot be dropped.
+        Ok(tables.keys().any(|name| !name.starts_with("sqlite_")))
     }
 
     /// Checks the condition on the number of affected rows for `text`, which just ran. Returns an error reply if the
@@ -435,6 +449,7 @@ impl<'a> EntryExecutor<'a> {
         let counters = self.request.session.map(|_| self.counters());
         StatementResult {
             kind: Some(kind),
+            has_temp_table: false,
             elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
             counters: counters.map(|counters| SessionCounters {
                 last_insert_rowid: counters.last_rowid,

@@ -155,12 +155,14 @@ impl TransactionRun {
         let outcome = executor.run_statements(statement.text, &mut summary)?;
         executor.store_counters();
         self.flags = executor.flags;
+        let has_temp_table = executor.has_temp_table()?;
         self.read_steps += summary.read_steps;
         let is_node_local = summary.is_node_local && outcome.is_ok();
         let mut result =
             StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
         let is_prepare_error = result.error().is_some_and(|error| error.is_prepare_error);
         let digest = result_digest(&result, &self.state, is_node_local);
+        result.has_temp_table = has_temp_table;
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
             result,
