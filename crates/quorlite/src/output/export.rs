@@ -1,4 +1,4 @@
-//! The notation with which `.export` writes values to CSV, TSV and JSON files, and `.import` reads them back.
+//! The notation in which the shell writes values as CSV, TSV and JSON, and `.import` reads them back.
 //!
 //! Neither CSV nor JSON can express all of SQLite's storage classes, so we use PostgreSQL's conventions for CSV: a
 //! quoted field is always text, and the type of an unquoted field is inferred.

@@ -84,9 +84,17 @@ impl OutputMode {
         }
     }
 
-    /// Returns whether the mode writes SQL literals, for which values must be requested as they are stored.
+    /// Returns whether the mode writes SQL literals.
     pub fn writes_sql(&self) -> bool {
         matches!(self, OutputMode::Insert(_) | OutputMode::Quote)
+    }
+
+    /// Returns whether `.import` can read the output of this mode.
+    pub fn is_importable(&self) -> bool {
+        matches!(
+            self,
+            OutputMode::Csv | OutputMode::Tsv | OutputMode::Json | OutputMode::Jsonl
+        )
     }
 
     /// Creates a renderer for one result set in this mode. `screen` is `None` if the output does not go to a terminal.
@@ -96,8 +104,8 @@ impl OutputMode {
             OutputMode::Auto | OutputMode::Column => table::new(BorderStyle::Ascii, screen, false),
             OutputMode::Box => table::new(BorderStyle::Unicode, screen, false),
             OutputMode::Markdown => table::new(BorderStyle::Markdown, None, false),
-            OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "NULL")),
-            OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t', "NULL")),
+            OutputMode::Csv => Box::new(DelimitedRenderer::new(b',')),
+            OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t')),
             OutputMode::Json => Box::new(JsonArrayRenderer::new(|cell| cell.to_json())),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(|cell| cell.to_json())),
             OutputMode::Line => Box::new(LineRenderer::default()),
@@ -109,21 +117,11 @@ impl OutputMode {
     /// Creates a renderer whose output `.import` reads back as the same values; see [`export`].
     pub fn create_export_renderer(&self) -> Box<dyn Renderer> {
         match self {
-            OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b',', ""))),
-            OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t', ""))),
+            OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(b','))),
+            OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new(b'\t'))),
             OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
             _ => self.create_renderer(None),
         }
-    }
-}
-
-/// Returns a renderer for standard output that is likely to be saved to a file. In CSV and TSV, NULL is written as an
-/// empty cell, which the `.import` command reads back as NULL.
-pub fn create_file_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
-    match mode {
-        OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "")),
-        OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t', "")),
-        _ => mode.create_renderer(None),
     }
 }

@@ -31,16 +31,14 @@ pub trait Renderer {
 /// Writes CSV or TSV with a header line, quoting cells only where necessary.
 pub struct DelimitedRenderer {
     separator: u8,
-    null_text: &'static str,
     line: Vec<u8>,
 }
 
 impl DelimitedRenderer {
-    /// Creates a renderer that writes the text `null_text` for each NULL value.
-    pub fn new(separator: u8, null_text: &'static str) -> DelimitedRenderer {
+    /// Creates a renderer that writes NULL as `NULL`, as rqlite's shell does.
+    pub fn new(separator: u8) -> DelimitedRenderer {
         DelimitedRenderer {
             separator,
-            null_text,
             line: Vec::new(),
         }
     }
@@ -61,10 +59,6 @@ impl DelimitedRenderer {
     }
 
     pub fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if self.null_text.is_empty() && self.line.len() == 1 {
-            // CSV readers skip empty lines, so write a row that consists of one empty cell as `""`.
-            self.line.splice(..0, *b"\"\"");
-        }
         if let Some(last) = self.line.last_mut() {
             *last = b'\n';
         }
@@ -84,7 +78,7 @@ impl Renderer for DelimitedRenderer {
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         for cell in cells {
-            self.push_cell(&cell.to_text(self.null_text));
+            self.push_cell(&cell.to_text("NULL"));
         }
         self.finish_line(out)
     }

@@ -165,6 +165,12 @@ impl Session {
         parameters
     }
 
+    /// Returns whether results are written exactly as they are stored, because the output mode is meant for programs.
+    /// When the shell is invoked as `rqlite`, CSV and JSON keep rqlite's format instead.
+    pub fn preserves_values(&self) -> bool {
+        self.settings.mode.writes_sql() || self.settings.mode.is_importable() && self.name == ProgramName::Quorlite
+    }
+
     /// Returns whether the current script must stop. `errors_before` is the session's error count when that script
     /// started.
     pub fn should_stop_script(&self, errors_before: usize) -> bool {

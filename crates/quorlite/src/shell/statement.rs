@@ -7,9 +7,9 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::output::OutputMode;
 use crate::output::renderer::{Renderer, TerminalSize};
 use crate::output::text::{RED, colorize};
-use crate::output::{OutputMode, create_file_renderer};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::query::make_json_body;
 use crate::shell::session::{InputSource, Session};
@@ -154,6 +154,7 @@ pub fn send_and_print(
     let (shows_timer, shows_last_insert_id) = (session.settings.timer, session.settings.changes);
     let mut printer = ResultPrinter {
         texts,
+        preserves_values: session.preserves_values(),
         out: session.result_writer(),
         mode,
         screen,
@@ -241,10 +242,10 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     if session.settings.timer {
         path.push_str("&timings");
     }
-    if session.settings.blobarray || session.settings.mode.writes_sql() {
+    if session.settings.blobarray || session.preserves_values() {
         path.push_str("&blob_array");
     }
-    if session.settings.mode.writes_sql() {
+    if session.preserves_values() {
         path.push_str("&stored_values");
     }
     path
@@ -255,6 +256,7 @@ struct ResultPrinter<'s> {
     texts: &'s [&'s str],
     out: Box<dyn Write + 's>,
     mode: OutputMode,
+    preserves_values: bool,
     screen: Option<TerminalSize>,
     source: InputSource,
     shows_timer: bool,
@@ -281,14 +283,9 @@ impl ResultPrinter<'_> {
 impl ResultSink for ResultPrinter<'_> {
     fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
         self.flush_row_count_lines()?;
-        let renderer = match (&self.mode, self.source) {
-            // CSV and TSV output is usually saved to a file, so write NULL as an empty cell, which `.import` reads back
-            // as NULL. If the input is piped to `rqlite`, the output instead keeps rqlite's format, which prints
-            // `NULL`.
-            (OutputMode::Csv | OutputMode::Tsv, InputSource::Script | InputSource::Terminal) => {
-                create_file_renderer(&self.mode)
-            }
-            (mode, _) => mode.create_renderer(self.screen),
+        let renderer = match self.preserves_values {
+            true => self.mode.create_export_renderer(),
+            false => self.mode.create_renderer(self.screen),
         };
         let renderer = self.renderer.insert(renderer);
         renderer.begin_table(summary, &mut self.out)

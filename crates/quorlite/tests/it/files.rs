@@ -91,6 +91,11 @@ fn every_format_preserves_values_and_storage_classes() {
                 assert_eq!(code, 0, "{line}: {printed}");
             }
             assert_eq!(dump(), expected, "{format}");
+            if format != "sql" {
+                let query = format!("SELECT * FROM {table}");
+                let printed = node.shell_command(&["--mode", format, "-e", &query]).output().unwrap();
+                assert_eq!(printed.stdout, std::fs::read(&file).unwrap(), "--mode {format}");
+            }
             assert!(format != "sql" || !std::fs::read(&file).unwrap().contains(&b'\r'));
         }
     }
@@ -210,10 +215,10 @@ fn statements_from_execute_flags_run_in_order_until_one_fails() {
     ];
     let output = node.shell_command(&args).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    // NULL is written as an empty cell, which `.import` reads back as NULL. The error goes to stderr, not to stdout.
+    // A row with only NULL is written as `\N`, because an empty line would be skipped. The error goes to stderr, not to stdout.
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
-        "0 row affected\n2 rows affected\nnick\nmomo\n\"\"\n"
+        "0 row affected\n2 rows affected\nnick\nmomo\n\\N\n"
     );
     assert_eq!(
         String::from_utf8(output.stderr).unwrap(),
