@@ -3,9 +3,9 @@
 //! ```text
 //!  PRAGMA foreign_keys=OFF         otherwise DROP TABLE in a table rebuild would cascade to the child rows
 //!  INSERT INTO quorlite_migrations first, so that a client that lost the race for the migration fails immediately
-//!  count foreign key violations
+//!  record the foreign key violations
 //!  the statements of the file
-//!  count them again, and fail if there are more than before
+//!  record them again, and fail if any of them is new
 //! ```
 //!
 //! Source: <https://sqlite.org/lang_altertable.html#otheralter>
@@ -25,19 +25,29 @@ use crate::syntax::quote_literal;
 const CREATE_HISTORY: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
                               checksum TEXT NOT NULL, applied_at TEXT NOT NULL)";
 
-// Violations are counted for each pair of tables, because a rebuild can change rowids and foreign key IDs.
-const COUNT_VIOLATIONS_BEFORE: [&str; 2] = [
-    "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, n NOT NULL)",
-    "INSERT INTO temp.quorlite_violations \
-     SELECT [table], parent, -count(*) FROM pragma_foreign_key_check GROUP BY 1, 2",
+/// `quorlite_violations` has a row for each violation, in which `n` is -1 before the migration and 1 after it.
+/// `quorlite_rowids` has a row for each table with violations, before and after. The table's rowids can be compared if
+/// its `definition` is the same in both rows.
+const CREATE_VIOLATION_TABLES: [&str; 2] = [
+    "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, row_id, n NOT NULL)",
+    "CREATE TEMP TABLE quorlite_rowids(child COLLATE NOCASE, definition)",
 ];
-const COUNT_VIOLATIONS_AFTER: &str = "INSERT INTO temp.quorlite_violations \
-                                      SELECT [table], parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2";
-const SELECT_NEW_VIOLATIONS: &str = "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' \
-                                     || parent FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
-/// Violates the NOT NULL constraint, and so rolls back the request, if there are new violations.
-const FAIL_ON_NEW_VIOLATIONS: &str = "INSERT INTO temp.quorlite_violations SELECT child, parent, NULL \
-                                      FROM temp.quorlite_violations GROUP BY child, parent HAVING sum(n) > 0";
+const RECORD_VIOLATIONS_BEFORE: &str =
+    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], -1 FROM pragma_foreign_key_check";
+const RECORD_VIOLATIONS_AFTER: &str =
+    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], 1 FROM pragma_foreign_key_check";
+/// A rebuild renumbers the rows of a table unless it has an INTEGER PRIMARY KEY, which is the only kind of primary key
+/// without an index. The definition of such a table is irrelevant, and is recorded as an empty string.
+const RECORD_DEFINITIONS: &str = "INSERT INTO temp.quorlite_rowids SELECT t.name, iif(\
+    EXISTS(SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk) \
+    AND NOT EXISTS(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk'), '', t.sql) \
+    FROM main.sqlite_schema t \
+    WHERE t.type = 'table' AND t.name COLLATE NOCASE IN (SELECT child FROM temp.quorlite_violations)";
+/// Matches violations by rowid where possible, and otherwise compares their number for each pair of tables.
+const NEW_VIOLATIONS: &str = "(SELECT child, parent, sum(n) AS n FROM temp.quorlite_violations \
+    GROUP BY child, parent, iif(child IN \
+    (SELECT child FROM temp.quorlite_rowids GROUP BY child HAVING count(DISTINCT definition) = 1), row_id, NULL) \
+    HAVING sum(n) > 0)";
 
 /// The result of one statement.
 #[derive(Default, Deserialize)]
@@ -55,7 +65,7 @@ enum Origin {
     Bookkeeping,
     /// A statement of the migration file, at this line.
     Line(usize),
-    CountViolations,
+    FindViolations,
     FailOnNewViolations,
 }
 
@@ -97,18 +107,25 @@ impl Batch {
         let start = self.push("PRAGMA foreign_keys=OFF");
         self.push_history_row(migration);
         if options.checks_foreign_keys {
-            self.push_from(Origin::CountViolations, &COUNT_VIOLATIONS_BEFORE);
+            self.push_from(Origin::Bookkeeping, &CREATE_VIOLATION_TABLES);
+            self.push_from(Origin::FindViolations, &[RECORD_VIOLATIONS_BEFORE, RECORD_DEFINITIONS]);
         }
         for (line, sql) in migration.statements()? {
             self.push_from(Origin::Line(line), &[sql]);
         }
         if options.checks_foreign_keys {
-            self.push_from(
-                Origin::CountViolations,
-                &[COUNT_VIOLATIONS_AFTER, SELECT_NEW_VIOLATIONS],
+            let describe = format!(
+                "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' || parent \
+                 FROM {NEW_VIOLATIONS} GROUP BY child, parent"
             );
-            self.push_from(Origin::FailOnNewViolations, &[FAIL_ON_NEW_VIOLATIONS]);
-            self.push("DROP TABLE temp.quorlite_violations");
+            self.push_from(
+                Origin::FindViolations,
+                &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS, &describe],
+            );
+            // A new violation violates the NOT NULL constraint, which rolls back the request.
+            let fail = format!("INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM {NEW_VIOLATIONS}");
+            self.push_from(Origin::FailOnNewViolations, &[&fail]);
+            self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids");
         }
         Ok(start..self.statements.len())
     }
@@ -155,7 +172,7 @@ impl Batch {
             let Some(error) = &results[at].error else { continue };
             match self.origins[at] {
                 Origin::Line(line) => bail!("{path}:{line}: {error}"),
-                Origin::CountViolations => bail!(
+                Origin::FindViolations => bail!(
                     "{path}: could not check foreign keys: {error}; to migrate anyway, use --skip-foreign-key-check"
                 ),
                 Origin::FailOnNewViolations if !results[at - 1].values.is_empty() => {

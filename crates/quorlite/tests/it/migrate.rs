@@ -217,6 +217,33 @@ fn only_new_foreign_key_violations_fail_a_migration() {
 }
 
 #[test]
+fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
+    for key in ["INTEGER PRIMARY KEY", "TEXT PRIMARY KEY"] {
+        let node = Node::start();
+        let create = |name: &str| format!("CREATE TABLE {name}(id {key}, parent REFERENCES parent);");
+        node.execute(&format!(
+            "CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES(1); {}
+             INSERT INTO child VALUES(1, 1), (2, 1), (3, 99); DELETE FROM child WHERE id = 1",
+            create("child")
+        ));
+        // With the TEXT key, the rebuild changes the rowid of the existing violation.
+        let rebuild = format!(
+            "{} INSERT INTO new SELECT id, parent FROM child; DROP TABLE child; ALTER TABLE new RENAME TO child;",
+            create("new")
+        );
+        let swap = "UPDATE child SET parent = iif(parent = 1, 98, 1);";
+        let second = if key.starts_with("INTEGER") {
+            format!("{swap} {rebuild}")
+        } else {
+            swap.to_owned()
+        };
+        let report = Directory::new(&[("1.sql", &rebuild), ("2.sql", &second)]).run(node.port, &[]);
+        assert_eq!(summarize(&report)[0], "applied 1", "{key}");
+        assert_fails(&report, "2.sql: FOREIGN KEY constraint failed: 1 more row(s) in child");
+    }
+}
+
+#[test]
 fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
     let node = Node::start_with(&["-fk"]);
     node.execute(PARENT_AND_CHILD);
