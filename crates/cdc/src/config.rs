@@ -124,7 +124,7 @@ impl Config {
     ///
     /// The error identifies the invalid file or field.
     pub fn read(flag: &str) -> Result<Self, Error> {
-        let file = if flag == STDOUT_ENDPOINT || flag.starts_with("http://") || flag.starts_with("https://") {
+        let file = if flag == STDOUT_ENDPOINT || flag.contains("://") {
             ConfigFile {
                 endpoint: flag.to_owned(),
                 ..ConfigFile::default()
@@ -221,11 +221,8 @@ fn build_endpoint(text: &str, tls: TlsSection, timeout: Duration) -> Result<CdcE
     if text.eq_ignore_ascii_case(STDOUT_ENDPOINT) {
         return Ok(CdcEndpoint::Stdout);
     }
-    let invalid = || {
-        Error(format!(
-            "endpoint {text:?} is neither stdout nor an http:// or https:// URL"
-        ))
-    };
+    // Do not quote the endpoint, because the password in an invalid URL cannot be identified and redacted.
+    let invalid = || Error("endpoint is neither stdout nor a valid http:// or https:// URL".to_owned());
     let url = Url::parse(text).ok();
     let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
     let mut url = url.ok_or_else(invalid)?;

@@ -46,8 +46,8 @@ fn durations_and_policies_accept_numbers_or_strings() {
 #[test]
 fn error_identifies_invalid_field() {
     for (json, part) in [
-        ("{}", "endpoint \"\" is neither"),
-        (r#"{"endpoint": "ftp://x"}"#, "endpoint \"ftp://x\" is neither"),
+        ("{}", "endpoint is neither"),
+        (r#"{"endpoint": "ftp://x"}"#, "endpoint is neither"),
         (r#"{"endpoint": "stdout", "table_filter": "("}"#, "table_filter"),
         (
             r#"{"endpoint": "stdout", "max_batch_delay": "soon"}"#,
@@ -67,4 +67,19 @@ fn error_identifies_invalid_field() {
         error.starts_with("-cdc-config: could not read /no/such/file: "),
         "{error}"
     );
+}
+
+#[test]
+fn password_of_invalid_url_is_not_echoed() {
+    for url in [
+        "https://ada:s3cret@host:port/",
+        "htps://ada:s3cret@host/",
+        "http://ada:s3cret/x@host",
+    ] {
+        let error = Config::read(url).unwrap_err().to_string();
+        assert!(
+            error.contains("endpoint is neither") && !error.contains("s3cret"),
+            "{error}"
+        );
+    }
 }
