@@ -254,12 +254,12 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
 
 /// Writes the log archive metrics, which exist only on the leader.
 fn write_archive_metrics(page: &mut MetricsPage, archive: &LogArchiveStatus) {
-    let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64();
+    let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64().to_string();
     page.write_unlabeled(
         "quorlite_archive_age_seconds",
         MetricType::Gauge,
         "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
-        archive.restorable_until.map_or(f64::INFINITY, age),
+        archive.restorable_until.map_or("+Inf".to_owned(), age),
     );
     page.write_unlabeled(
         "quorlite_archive_failing",
