@@ -110,7 +110,8 @@ struct Shared {
 struct Segment {
     /// The index that precedes the first entry in this file.
     after: u64,
-    /// Index of the last entry in this file.
+    /// Index of the last entry in this segment. The file also contains later entries if the next segment was imported
+    /// from a node that started it at an earlier index. Those entries must be read from the next segment.
     through: u64,
     /// Length of the file in bytes, excluding the frames of an uncommitted transaction.
     bytes: u64,
@@ -128,6 +129,18 @@ struct Segment {
 impl Segment {
     fn path(&self, dir: &Path) -> PathBuf {
         transfer::segment_path(dir, self.after)
+    }
+
+    /// Reads the file, and counts this segment's entries after index `after` that have changes.
+    fn count_after(&self, dir: &Path, after: u64) -> io::Result<u64> {
+        let mut frames = FrameReader::new(File::open(self.path(dir))?, HEADER_BYTES as u64..self.bytes);
+        let mut count = 0;
+        while let Some((group, has_content)) = frames.read_group_header()?
+            && group.index <= self.through
+        {
+            count += u64::from(group.index > after && !group.has_more && has_content);
+        }
+        Ok(count)
     }
 
     fn encode_header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
@@ -237,11 +250,7 @@ impl ChangeLog {
         let later = segments.get(i.map_or(0, |i| i + 1)..).unwrap_or_default();
         let mut count = later.iter().map(|segment| segment.groups).sum();
         if let Some(segment) = i.map(|i| segments[i]).filter(|segment| segment.through > after) {
-            let file = File::open(segment.path(&self.0.dir))?;
-            let mut frames = FrameReader::new(file, HEADER_BYTES as u64..segment.bytes);
-            while let Some((group, has_content)) = frames.read_group_header()? {
-                count += u64::from(group.index > after && !group.has_more && has_content);
-            }
+            count += segment.count_after(&self.0.dir, after)?;
         }
         Ok(count)
     }

@@ -207,7 +207,12 @@ impl ChangeReader {
         };
         self.bytes_read += frames.offset() - start;
         (self.cursor, self.frames) = (Some((segment, frames.offset())), Some(frames));
-        if group.index <= self.position || group.index > segment.through {
+        if group.index > segment.through {
+            // The remaining entries of this segment have no changes.
+            self.position = segment.through;
+            return Ok(None);
+        }
+        if group.index <= self.position {
             return Ok(None);
         }
         if !group.has_more {

@@ -180,8 +180,9 @@ impl ChangeWriter {
             while let Some(local) = segments.pop_back_if(|local| local.after >= begin) {
                 fs::remove_file(local.path(log_dir))?;
             }
-            if let Some(last) = segments.back_mut() {
-                last.through = last.through.min(begin);
+            if let Some(last) = segments.back_mut().filter(|last| last.through > begin) {
+                last.through = begin;
+                last.groups = last.count_after(log_dir, last.after).unwrap_or(last.groups);
             }
             for mut segment in received {
                 let last = segments.back().copied();

@@ -301,3 +301,33 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
         copy.execute(&sql, rusqlite::params_from_iter(after)).unwrap();
     }
 }
+
+#[test]
+fn imported_segment_may_overlap_the_local_segment() {
+    let (mut sender, mut receiver) = (CaptureFixture::new(), CaptureFixture::new());
+    let entries = [
+        make_insert_entry(3, 1),
+        make_write_entry(4, make_execute_request(&["DELETE FROM t WHERE 0"])),
+        make_insert_entry(5, 2),
+        make_insert_entry(6, 3),
+    ];
+    // The sender starts a new segment after entry 4, for which the receiver's file has no group.
+    sender.apply(&entries[..2]);
+    sender.inner.applier().rotate_change_log_if_old(i64::MAX);
+    sender.apply(&entries[2..]);
+    receiver.apply(&entries);
+    let name = format!("{:020}.changes", 4);
+    let received = receiver.inner.generations.current().database().with_file_name(&name);
+    std::fs::copy(sender.dir.join(name), received).unwrap();
+    receiver.inner.applier().import_changes();
+    for _ in 0..2 {
+        assert_eq!(receiver.items_after(2), ["3:1", "5:2", "6:3"]);
+        for after in 0..6 {
+            assert_eq!(
+                receiver.log.count_after(after).unwrap(),
+                sender.log.count_after(after).unwrap()
+            );
+        }
+        receiver.reopen();
+    }
+}
