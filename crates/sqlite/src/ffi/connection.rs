@@ -125,6 +125,30 @@ pub(crate) fn install_preupdate_hook(connection: &Connection, context: &WriterCo
     unsafe { ffi::sqlite3_preupdate_hook(connection.handle(), hook, data) };
 }
 
+/// Calls `commit`, which runs COMMIT on `connection`. SQLite calls `hook` after the virtual tables have made their final
+/// changes, and before it writes the commit to the WAL. `hook` must not use the connection.
+pub(crate) fn with_commit_hook<H: FnOnce(), T>(connection: &Connection, hook: H, commit: impl FnOnce() -> T) -> T {
+    unsafe extern "C" fn on_commit<H: FnOnce()>(data: *mut c_void) -> c_int {
+        // SAFETY: `data` points to the hook of the running `with_commit_hook` call.
+        if let Some(hook) = unsafe { &mut *data.cast::<Option<H>>() }.take() {
+            hook();
+        }
+        ffi::SQLITE_OK
+    }
+    struct RemoveOnDrop<'c>(&'c Connection);
+    impl Drop for RemoveOnDrop<'_> {
+        fn drop(&mut self) {
+            // SAFETY: the handle is alive.
+            unsafe { ffi::sqlite3_commit_hook(self.0.handle(), None, ptr::null_mut()) };
+        }
+    }
+    let mut hook = Some(hook);
+    let _guard = RemoveOnDrop(connection);
+    // SAFETY: the handle is alive, and the guard removes the hook before `hook` is dropped.
+    unsafe { ffi::sqlite3_commit_hook(connection.handle(), Some(on_commit::<H>), (&raw mut hook).cast()) };
+    commit()
+}
+
 /// Signature of a preupdate hook.
 type PreupdateHook =
     unsafe extern "C" fn(*mut c_void, *mut ffi::sqlite3, c_int, *const c_char, *const c_char, i64, i64);

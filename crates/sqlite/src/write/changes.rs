@@ -398,17 +398,46 @@ impl Engine<'_> {
             return Ok(());
         }
         while let Some(table) = row_changes.table_without_columns() {
-            let mut columns = Vec::new();
-            self.with_internal("read the columns of a table", |cached_connection| {
-                let name = [CellRef::Text(&table)];
-                system_tables::for_each_row(cached_connection, SELECT_STORED_COLUMNS, &name, |row| {
+            self.read_column_names(&table)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the column names of the shadow tables in advance. Virtual tables can change them during COMMIT, when the
+    /// schema can no longer be queried.
+    pub(super) fn cache_shadow_table_columns(&self) -> Result<(), Error> {
+        let row_changes = &self.context.row_changes;
+        if !row_changes.is_enabled() {
+            return Ok(());
+        }
+        let is_uncached = |table: &str| {
+            !row_changes
+                .captured
+                .lock()
+                .encoded_tables
+                .contains_key(table.as_bytes())
+        };
+        let tables = self.context.shadow_candidates(is_uncached);
+        tables
+            .iter()
+            .try_for_each(|table| self.read_column_names(table.as_bytes()))
+    }
+
+    fn read_column_names(&self, table: &[u8]) -> Result<(), Error> {
+        let mut columns = Vec::new();
+        self.with_internal("read the columns of a table", |cached_connection| {
+            system_tables::for_each_row(
+                cached_connection,
+                SELECT_STORED_COLUMNS,
+                &[CellRef::Text(table)],
+                |row| {
                     if let [CellRef::Text(name)] = row {
                         columns.push(String::from_utf8_lossy(name).into_owned());
                     }
-                })
-            })?;
-            row_changes.set_columns(&table, columns);
-        }
+                },
+            )
+        })?;
+        self.context.row_changes.set_columns(table, columns);
         Ok(())
     }
 }

@@ -38,7 +38,7 @@ use crate::{disk, limits, system_tables};
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
-const SELECT_TABLE_NAMES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
+const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table'";
 const SELECT_DEFERRED_FOREIGN_KEY: &str =
     "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
 const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
@@ -422,7 +422,7 @@ impl<'a> Engine<'a> {
                 system_tables::for_each_row(cached_connection, SELECT_TABLE_NAMES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         let name = String::from_utf8_lossy(name);
-                        if found.may_be_shadow_table(&name) {
+                        if found.may_be_shadow_table(&name.to_ascii_lowercase()) {
                             found.shadow_candidates.insert(name.into_owned());
                         }
                     }
@@ -907,6 +907,12 @@ impl WriterContext {
     pub(crate) fn is_shadow_table(&self, table: &str) -> bool {
         let names = &self.virtual_tables.lock().shadow_tables;
         !names.is_empty() && names.contains(&table.to_ascii_lowercase())
+    }
+
+    /// Returns the tables that may be shadow tables, among those for which `is_selected` is true.
+    pub(crate) fn shadow_candidates(&self, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+        let names = &self.virtual_tables.lock().shadow_candidates;
+        names.iter().filter(|name| is_selected(name)).cloned().collect()
     }
 
     /// Seeds the entry's random stream.

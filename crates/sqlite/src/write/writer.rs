@@ -389,11 +389,20 @@ impl DatabaseWriter {
     /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
     /// roll back.
     pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
+        self.commit_with(|_| {})
+    }
+
+    /// Like [`Self::commit`], but calls `before_commit` after the transaction's last row change and before the commit
+    /// takes effect. This is the earliest time at which [`Self::take_changes`] is complete, because a virtual table can
+    /// write during COMMIT, e.g. for an FTS4 `automerge`. `before_commit` must not run SQL.
+    pub fn commit_with(&mut self, before_commit: impl FnOnce(&Self)) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
         engine.with_internal("write sqlite_quorlite", |cached_connection| {
             system_tables::write_state(cached_connection, &self.state)
         })?;
-        if let Err(error) = engine.try_run_internal("COMMIT")? {
+        engine.cache_shadow_table_columns()?;
+        let commit = || engine.try_run_internal("COMMIT");
+        if let Err(error) = connection::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
             return Ok(Err(error));
         }
         // The commit succeeded, so SQLite recovered from any allocation or file creation that failed during the

@@ -39,7 +39,7 @@ use command::changes::ChangeGroup;
 use command::entry::ClusterSettings;
 use parking_lot::Mutex;
 use prost::Message;
-use sqlite::EncodedGroup;
+use sqlite::{DatabaseWriter, EncodedGroup, SqlError};
 use tokio::sync::watch;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -619,6 +619,31 @@ impl ChangeWriter {
     }
 }
 
+/// Returns the index and the timestamp of the last committed entry.
+fn last_committed(writer: &DatabaseWriter) -> (u64, i64) {
+    let committed = writer.committed();
+    (committed.applied.map_or(0, |at| at.index), committed.clock_us)
+}
+
+/// Moves the row changes captured since the last call from the SQLite connection to the change log. Discards them if
+/// there is no change log, as in point-in-time recovery.
+///
+/// `next` is the index of the entry that is about to be marked as applied by [`Applier::set_applied`]. Most entries
+/// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
+/// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
+/// marked any entry yet, the changes are therefore attributed to `next`.
+fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, next: u64) {
+    let Some(changes) = changes else {
+        writer.take_changes(next, |_| Ok(())).ok();
+        return;
+    };
+    let (before, applied) = (last_committed(writer), writer.state().applied.map_or(0, |at| at.index));
+    let entry = if applied == before.0 { next } else { applied };
+    if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
+        changes.discard_changes(&error);
+    }
+}
+
 impl Applier {
     /// Sets the destination for captured row changes.
     pub(crate) fn set_change_writer(&mut self, changes: ChangeWriter) {
@@ -641,50 +666,32 @@ impl Applier {
             return;
         };
         if open.writer.captures_changes() {
-            let committed = open.writer.committed();
-            let applied = committed.applied.map_or(0, |at| at.index);
-            if let Err(error) = changes.resume(applied, committed.clock_us) {
+            let (applied, clock_us) = last_committed(&open.writer);
+            if let Err(error) = changes.resume(applied, clock_us) {
                 warn!(%error, "could not resume writing the change log");
             }
         }
     }
 
-    /// Moves the row changes captured since the last call from the SQLite connection to the change log.
-    ///
-    /// `next` is the index of the entry that is about to be marked as applied by [`Self::set_applied`]. Most entries
-    /// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
-    /// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
-    /// marked any entry yet, the changes are therefore attributed to `next`.
+    /// Moves the row changes captured since the last call to the change log; see [`collect_changes`].
     pub(super) fn collect_changes(&mut self, next: u64) {
-        let Some(open) = &self.open else { return };
-        let Some(changes) = &mut self.changes else {
-            // There is no change log during point-in-time recovery, so discard the changes.
-            open.writer.take_changes(next, |_| Ok(())).ok();
-            return;
-        };
-        let index = |at: Option<command::Position>| at.map_or(0, |at| at.index);
-        let (committed, applied) = (open.writer.committed(), index(open.writer.state().applied));
-        let before = (index(committed.applied), committed.clock_us);
-        let entry = if applied == before.0 { next } else { applied };
-        let result = open
-            .writer
-            .take_changes(entry, |group| changes.append_group(before, entry, group));
-        if let Err(error) = result {
-            changes.discard_changes(&error);
+        if let Some(open) = &self.open {
+            collect_changes(&open.writer, self.changes.as_mut(), next);
         }
     }
 
-    /// Writes the row changes of the current transaction to the change log, before the transaction commits. `through`
-    /// is the index of the transaction's last entry.
-    pub(super) fn write_changes(&mut self, through: u64) {
-        self.collect_changes(through);
-        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
-            && open.writer.captures_changes()
-        {
-            let committed = open.writer.committed();
-            let before = (committed.applied.map_or(0, |at| at.index), committed.clock_us);
-            changes.finish_batch(before, through);
-        }
+    /// Commits the SQLite transaction, whose last entry is `through`. Its row changes are written to the change log
+    /// before the commit takes effect, and stay invisible to readers until [`Self::publish_changes`].
+    pub(super) fn commit_with_changes(&mut self, through: u64) -> Result<Result<(), SqlError>, sqlite::Error> {
+        let mut changes = self.changes.take();
+        let committed = self.database_mut().writer.commit_with(|writer| {
+            collect_changes(writer, changes.as_mut(), through);
+            if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
+                changes.finish_batch(last_committed(writer), through);
+            }
+        });
+        self.changes = changes;
+        committed
     }
 
     /// Makes the changes of the committed transaction visible to readers.

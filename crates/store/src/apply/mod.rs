@@ -771,14 +771,12 @@ impl Applier {
     fn commit(&mut self) -> Result<CommitOutcome, Error> {
         let through = self.database().writer.state().applied.map_or(0, |at| at.index);
         self.record_effect_hash();
-        // Row changes are written to the change log before the SQLite commit, but become visible to readers only after
-        // the commit.
-        self.write_changes(through);
         let open = self.database_mut();
         open.keys.write_windows(&open.writer)?;
         let before_us = open.writer.committed().clock_us;
-        match open.writer.commit()? {
+        match self.commit_with_changes(through)? {
             Ok(()) => {
+                let open = self.database_mut();
                 open.keys.on_commit();
                 let now_us = open.writer.committed().clock_us;
                 if let Some(published) = self.published.as_ref().filter(|_| now_us < before_us) {

@@ -331,3 +331,28 @@ fn imported_segment_may_overlap_the_local_segment() {
         receiver.reopen();
     }
 }
+
+#[test]
+fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
+    let mut fixture = CaptureFixture::new();
+    let setup = "CREATE VIRTUAL TABLE Notes USING fts4(a); INSERT INTO Notes(Notes) VALUES('automerge=2')";
+    fixture.inner.execute(setup);
+    // FTS4 merges during COMMIT only after a large write to an index that has two levels.
+    for _ in 0..18 {
+        fixture.inner.execute("INSERT INTO Notes VALUES('word')");
+    }
+    let large = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<20000) \
+                 INSERT INTO Notes SELECT group_concat('w' || i || 'abcdefghijkl', ' ') FROM n";
+    let merged = fixture.inner.execute(large).index;
+    fixture.apply(&[make_insert_entry(merged + 1, 1)]);
+    assert_eq!(fixture.items_after(merged), [format!("{}:1", merged + 1)]);
+    let mut reader = fixture.log.read_after(merged - 1);
+    let item = reader.read_next(&WithValues, &mut MemoryReservation::default());
+    let Some(ChangeItem::Group(group)) = item.unwrap() else {
+        panic!("the large write should have changes");
+    };
+    let removes_segment = |change: &Change| {
+        change.kind() == ChangeKind::Delete && group.tables[change.table as usize].name == "Notes_segdir"
+    };
+    assert!(group.changes.iter().any(removes_segment));
+}
