@@ -323,6 +323,9 @@ pub struct SettingsChange {
     /// Whether row changes are captured.
     #[prost(bool, optional, tag = "4")]
     pub captures_changes: Option<bool>,
+    /// Whether change feed consumers must rebuild their copies at this entry. This does not change a stored setting.
+    #[prost(bool, tag = "5")]
+    pub resets_change_feed: bool,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.

@@ -574,7 +574,7 @@ async fn change_settings(request: &mut ApiRequest) -> ApiResponse {
         foreign_keys: requested.foreign_keys,
         auto_backups: requested.auto_backups,
         captures_changes: requested.changes,
-        extensions: None,
+        ..SettingsChange::default()
     });
     respond_from_leader(request, change, |reply| {
         let mut changed = json!({ "index": reply.index, "message": notice });

@@ -481,7 +481,7 @@ impl ChangeWriter {
     }
 
     /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
-    /// a batch, or a reset, i.e. the replacement of the whole database.
+    /// a batch, or a reset.
     fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
@@ -491,6 +491,17 @@ impl ChangeWriter {
         ) {
             self.discard_changes(&error);
         }
+    }
+
+    fn append_reset(&mut self, before: (u64, i64), index: u64) {
+        info!(index, "resetting the change feed");
+        let reset = ChangeGroup {
+            index,
+            clock_us: before.1,
+            is_reset: true,
+            ..ChangeGroup::default()
+        };
+        self.append_marker(before, &reset);
     }
 
     /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
@@ -729,25 +740,25 @@ impl Applier {
         }
     }
 
-    /// Appends a reset marker to notify readers that entry `index` has replaced the database.
-    pub(super) fn append_reset_marker(&mut self, index: u64) {
-        let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
-            return;
-        };
-        if !open.writer.captures_changes() {
-            return;
+    /// Makes entry `index` of the current transaction a reset, at which readers must rebuild their copies.
+    pub(super) fn append_reset(&mut self, index: u64) {
+        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
+            && open.writer.captures_changes()
+        {
+            changes.append_reset(last_committed(&open.writer), index);
         }
-        let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
-        let clock_us = open.writer.committed().clock_us;
-        let reset = ChangeGroup {
-            index,
-            clock_us,
-            is_reset: true,
-            ..ChangeGroup::default()
-        };
-        changes.append_marker((before, clock_us), &reset);
-        changes.finish_batch((before, clock_us), index);
-        changes.publish(index);
-        info!(index, "reset the change feed because the database was replaced");
+    }
+
+    /// Publishes a reset for entry `index`, which has replaced the database.
+    pub(super) fn publish_reset(&mut self, index: u64) {
+        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
+            && open.writer.captures_changes()
+        {
+            let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
+            let before = (before, open.writer.committed().clock_us);
+            changes.append_reset(before, index);
+            changes.finish_batch(before, index);
+            changes.publish(index);
+        }
     }
 }

@@ -329,7 +329,7 @@ impl Applier {
                 Err(error) => return Err(error),
             }
             self.replace(|| generations.switch(pending))?;
-            self.append_reset_marker(entry.position.index);
+            self.publish_reset(entry.position.index);
             self.record_effect_hash();
             self.publish_hashes();
             if let Some(loads) = &mut self.loads {

@@ -621,7 +621,12 @@ impl Applier {
                     return self.apply_write(entry, write, savepoint_policy, retry_state);
                 }
                 Some(CommandAction::Settings(settings)) => self.apply_settings(settings)?,
-                Some(CommandAction::ChangeSettings(change)) => self.apply_settings_change(change)?,
+                Some(CommandAction::ChangeSettings(change)) => {
+                    if change.resets_change_feed {
+                        self.append_reset(entry.position.index);
+                    }
+                    self.apply_settings_change(change)?
+                }
                 Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
                 // Unreachable, because a load goes through `run_load`.
                 Some(CommandAction::Load(_)) => WriteReply::default(),

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::ExtensionSet;
+use command::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use net::{Channel, Duplex};
@@ -29,11 +29,11 @@ use crate::health::HealthReport;
 use crate::member::{NodeId, Peer};
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
-    StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader, TransferResponse,
-    VoteResponseMessage,
+    ResetFeed, StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader,
+    TransferResponse, VoteResponseMessage,
 };
 use crate::raft::network::{AbortOnDrop, PeerDialer, stream_closed};
-use crate::raft::proposal::TypeConfig;
+use crate::raft::proposal::{Proposal, TypeConfig};
 use crate::raft::{RaftNode, snapshot};
 
 /// Number of consecutive timeouts that cause a reconnect.
@@ -41,6 +41,9 @@ const CONSECUTIVE_TIMEOUTS_MAX: u32 = 8;
 
 /// Timeout for fetching a peer's health report, which includes its state hashes.
 const HEALTH_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Timeout for the leader to commit an entry that resets the change feed.
+const RESET_FEED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval for polling a peer until it has applied an entry.
 const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -298,7 +301,33 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
             };
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
+        ControlRequestKind::ResetFeed(message) => {
+            if raft_node.progress.apply_status.captures_changes.load(Ordering::Relaxed) {
+                propose_feed_reset(raft_node).await?;
+            }
+            ControlResponseKind::ResetFeed(message)
+        }
     })
+}
+
+/// Makes `leader` reset the change feed of the whole cluster, and waits until the reset is committed.
+///
+/// A quarantined node may have sent wrong rows to its consumers, who may have moved on to other nodes since. No node
+/// can identify those consumers, so all consumers must rebuild their copies.
+pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
+    let mut control = ControlClient::new(raft_node.dialer.clone(), leader.clone());
+    let request = ControlRequestKind::ResetFeed(ResetFeed {});
+    control.call(request, RESET_FEED_TIMEOUT).await.map(drop)
+}
+
+async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
+    let command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
+        resets_change_feed: true,
+        ..SettingsChange::default()
+    })));
+    let proposal = Proposal::new(Arc::new(command), Instant::now());
+    let result = raft_node.propose_batch(vec![proposal]).await.next().await;
+    result.ok_or_else(stream_closed)?.map(drop).map_err(io::Error::other)
 }
 
 /// Returns the leader's commit index from an append request.

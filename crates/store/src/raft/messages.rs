@@ -126,7 +126,7 @@ pub(crate) struct ControlRequest {
     /// discard late responses.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlRequestKind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "ControlRequestKind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: Option<ControlRequestKind>,
 }
 
@@ -147,7 +147,13 @@ pub(crate) enum ControlRequestKind {
     /// Requests the receiver's health report, including its state hashes.
     #[prost(message, tag = "6")]
     StateHashes(StateHashesRequest),
+    /// Requests the leader to commit an entry that resets the change feed.
+    #[prost(message, tag = "7")]
+    ResetFeed(ResetFeed),
 }
+
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct ResetFeed {}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ReadIndexRequest {}
@@ -161,7 +167,7 @@ pub(crate) struct ControlResponse {
     /// The sequence number of the request.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlResponseKind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "ControlResponseKind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: Option<ControlResponseKind>,
 }
 
@@ -180,6 +186,8 @@ pub(crate) enum ControlResponseKind {
     ReadIndex(u64),
     #[prost(message, tag = "6")]
     StateHashes(StateHashesResponse),
+    #[prost(message, tag = "7")]
+    ResetFeed(ResetFeed),
 }
 
 /// The wire form of a node's [`HealthReport`].
@@ -600,9 +608,10 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
             assert_eq!(reencoded, message, "transfer request changed in round trip");
             Some(ControlRequestKind::Transfer(reencoded))
         }
-        Some(ControlRequestKind::ReadIndex(message)) => Some(ControlRequestKind::ReadIndex(message)),
-        Some(ControlRequestKind::StateHashes(message)) => Some(ControlRequestKind::StateHashes(message)),
-        None => None,
+        kind @ (Some(
+            ControlRequestKind::ReadIndex(_) | ControlRequestKind::StateHashes(_) | ControlRequestKind::ResetFeed(_),
+        )
+        | None) => kind,
     };
     Ok(ControlRequest {
         sequence: message.sequence,
@@ -623,6 +632,7 @@ fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResp
         }
         Some(ControlResponseKind::Failed(text)) => Some(ControlResponseKind::Failed(text)),
         Some(ControlResponseKind::Transfer(message)) => Some(ControlResponseKind::Transfer(message)),
+        Some(ControlResponseKind::ResetFeed(message)) => Some(ControlResponseKind::ResetFeed(message)),
         Some(ControlResponseKind::ReadIndex(index)) => Some(ControlResponseKind::ReadIndex(index)),
         Some(ControlResponseKind::StateHashes(message)) => {
             let clock_us = message.clock_us;

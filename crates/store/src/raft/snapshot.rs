@@ -46,13 +46,13 @@ use crate::environment::{self, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::DatabaseOrigin;
 use crate::member::{NodeId, Peer};
-use crate::raft::RaftNode;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::messages::{
     self, BulkFrame, BulkFrameKind, InstallResponse, LoadDataChunk, ResyncRequest, SnapshotHeader,
 };
 use crate::raft::network::stream_closed;
 use crate::raft::proposal::{AppendRequest, SnapshotMeta, TypeConfig, Vote, log_id};
+use crate::raft::{RaftNode, control};
 
 /// Size of the chunks in which a database is sent. It is large enough to amortize the framing overhead, and much
 /// smaller than a connection's buffer.
@@ -450,6 +450,14 @@ async fn receive_and_install(
     let last_membership = codec::decode_stored_membership(&header.membership)?;
     let source = NodeId(vote.leader_id.voted_for);
     let (received, last) = receive_database(raft_node, duplex, header, source).await?;
+    // A snapshot also ends a quarantine. Unlike a resync, it must proceed even if the reset is not committed yet,
+    // because the leader may need this node for a quorum.
+    if raft_node.progress.health.quarantine.is_active()
+        && let Some(leader) = raft_node.leader()
+        && let Err(error) = control::request_feed_reset(raft_node, &leader).await
+    {
+        warn!(%error, "could not confirm that the change feed was reset after this node's quarantine");
+    }
     truncate_conflicting_entry(raft_node, vote, last).await?;
     let meta = SnapshotMeta {
         last_log_id: Some(log_id(last)),
@@ -616,7 +624,10 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
         _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
     };
     let (pending, position) = receive_database(raft_node, &mut duplex, header, leader.id).await?;
-    if !raft_node.progress.health.quarantine.is_active() {
+    if raft_node.progress.health.quarantine.is_active() {
+        // The quarantine survives a crash, so ending it only after the reset guarantees that the reset is not lost.
+        control::request_feed_reset(raft_node, leader).await?;
+    } else {
         abandon_blocked_entry(raft_node, leader)?;
     }
     // This runs on the state machine's task, so no other entries are applied concurrently.

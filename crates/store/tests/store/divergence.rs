@@ -4,6 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use command::request::ReadLevel;
+use sqlite::limits::MemoryReservation;
+use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::recovery::check::{CheckSeverity, CheckedComponent};
 use store::{Error, Node};
@@ -305,4 +307,23 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
             .expect("served"),
         ["20016"]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resync_resets_the_change_feed_on_every_node() {
+    let cluster = form_diverging_cluster().await;
+    let leader = elect_leader(&cluster, false).await;
+    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    // A consumer of node c misses this row, and may continue on any node.
+    let diverged_at = execute_ok(&leader, &[EXPENSIVE_INSERT]).await.index;
+    write_past_next_state_hash(&cluster).await;
+    wait_for_resync(&node_named(&cluster, "c")).await;
+    for node in &cluster.nodes {
+        let mut reader = node.changes().read_after(diverged_at);
+        wait_for("a reset", || {
+            let item = reader.read_next(&WithoutValues, &mut MemoryReservation::default());
+            matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
+        })
+        .await;
+    }
 }
