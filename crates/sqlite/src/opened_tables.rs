@@ -5,12 +5,17 @@
 //! USING(salary)`, although the result reveals the salaries. The statement's bytecode cannot hide a table: it opens
 //! an ordinary table or an index by its root page, and a virtual table by its address in memory.
 //!
+//! A virtual table's module prepares its own statements, whose bytecode is not available. Such a statement can contain a
+//! join only through a view, e.g. with `fts5(body, content=some_view)`. Using a virtual table whose definition names a
+//! view therefore counts as opening the tables of all views that are named in this way.
+//!
 //! Source: <https://sqlite.org/opcode.html>
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use command::rows::CellRef;
 use rusqlite::OptionalExtension;
+use rusqlite::ffi::{SQLITE_CORRUPT, SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 
@@ -20,6 +25,9 @@ const SELECT_ROOT_PAGES: &str =
 const SELECT_IMPLICIT_JOIN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type IN ('view', 'trigger') \
                                     AND (instr(lower(sql), 'using') OR instr(lower(sql), 'natural'))";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
+/// Query for the virtual tables and the views, with the text in which a view's name is searched or that is searched for.
+const SELECT_VIRTUAL_TABLES_AND_VIEWS: &str = "SELECT type='view', name, iif(type='view', name, sql) \
+     FROM main.sqlite_schema WHERE type IN ('table', 'view') AND ifnull(rootpage, 0)=0";
 
 /// The names of selected tables, by the way in which bytecode refers to them. Valid until the connection reloads its
 /// schema.
@@ -29,15 +37,26 @@ pub(crate) struct TableNames {
     by_address: HashMap<Vec<u8>, String>,
     /// Whether a view or a trigger may contain `USING` or `NATURAL`.
     schema_may_hide_tables: bool,
+    /// The addresses of the virtual tables that may read a view. Empty unless `schema_may_hide_tables` is set.
+    view_readers: HashSet<Vec<u8>>,
+    /// The tables that `view_readers` may open through views.
+    opened_through_views: OpenedTables,
 }
 
 /// The tables that a statement opens for reading.
 #[derive(Default)]
-pub(crate) struct OpenedTables<'n> {
+pub(crate) struct OpenedTables {
     /// The opened tables that are among the [`TableNames`].
-    pub(crate) names: BTreeSet<&'n str>,
+    pub(crate) names: BTreeSet<String>,
     /// Whether the statement opens a virtual table that is not among the [`TableNames`].
     pub(crate) has_other_virtual_table: bool,
+}
+
+impl OpenedTables {
+    fn extend(&mut self, other: &Self) {
+        self.names.extend(other.names.iter().cloned());
+        self.has_other_virtual_table |= other.has_other_virtual_table;
+    }
 }
 
 impl TableNames {
@@ -73,22 +92,44 @@ impl TableNames {
             if view.map_err(to_sql_error)?.is_some() {
                 continue;
             }
-            let sql = format!("SELECT 1 FROM main.\"{}\"", name.replace('"', "\"\""));
-            match cached_connection.prepare(&sql) {
-                Ok((Some(mut statement), _)) => {
-                    statement.exclude_from_cache();
-                    statement.for_each_instruction(|instruction| {
-                        if let [_, CellRef::Text(b"VOpen"), _, _, _, CellRef::Text(address), ..] = instruction {
-                            names.by_address.insert(address.to_vec(), name.to_owned());
-                        }
-                    })?;
-                }
-                Err(error) if error.primary_code() != rusqlite::ffi::SQLITE_ERROR => return Err(error),
-                // There is no such table.
-                Ok((None, _)) | Err(_) => {}
+            if let Some(address) = find_address(cached_connection, name)? {
+                names.by_address.insert(address, name.to_owned());
             }
         }
+        if names.schema_may_hide_tables {
+            names.load_view_readers(cached_connection)?;
+        }
         Ok(names)
+    }
+
+    /// Finds the virtual tables whose definitions contain the name of a view, and the tables that those views open.
+    fn load_view_readers(&mut self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
+        let connection = cached_connection.connection();
+        let mut statement = connection
+            .prepare(SELECT_VIRTUAL_TABLES_AND_VIEWS)
+            .map_err(to_sql_error)?;
+        let rows = statement.raw_query().mapped(|row| {
+            let text = |column| {
+                Ok::<_, rusqlite::Error>(String::from_utf8_lossy(
+                    row.get_ref(column)?.as_bytes().unwrap_or_default(),
+                ))
+            };
+            // Remove quotes, because a name can contain them, and they are doubled in a definition.
+            let unquoted = text(2)?.to_ascii_lowercase().replace(['"', '\'', '`', '[', ']'], "");
+            Ok((row.get::<_, bool>(0)?, text(1)?.into_owned(), unquoted))
+        });
+        let rows = rows.collect::<Result<Vec<_>, _>>().map_err(to_sql_error)?;
+        let (views, tables): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(is_view, ..)| *is_view);
+        for (_, table, definition) in &tables {
+            for (_, view, _) in views.iter().filter(|(.., name)| definition.contains(name)) {
+                self.view_readers.extend(find_address(cached_connection, table)?);
+                if let Some(mut statement) = prepare_scan(cached_connection, "*", view)? {
+                    let opened = self.opened_by(&mut statement)?;
+                    self.opened_through_views.extend(&opened);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns false if SQLite reports every table of the statement `sql` to the authorizer. Listing the bytecode can
@@ -107,7 +148,7 @@ impl TableNames {
     }
 
     /// Returns the tables that `statement` and its triggers open for reading.
-    pub(crate) fn opened_by(&self, statement: &mut CachedStatement<'_>) -> Result<OpenedTables<'_>, SqlError> {
+    pub(crate) fn opened_by(&self, statement: &mut CachedStatement<'_>) -> Result<OpenedTables, SqlError> {
         let mut opened = OpenedTables::default();
         // The columns are the address, the opcode and the operands P1 to P4. P3 is 0 for the main database.
         statement.for_each_instruction(|instruction| match instruction {
@@ -119,16 +160,58 @@ impl TableNames {
                 CellRef::Integer(0),
                 ..,
             ] => {
-                opened
-                    .names
-                    .extend(self.by_root_page.get(root_page).map(String::as_str));
+                opened.names.extend(self.by_root_page.get(root_page).cloned());
             }
-            [_, CellRef::Text(b"VOpen"), _, _, _, CellRef::Text(address), ..] => match self.by_address.get(*address) {
-                Some(name) => drop(opened.names.insert(name)),
-                None => opened.has_other_virtual_table = true,
-            },
+            [
+                _,
+                CellRef::Text(opcode @ (b"VOpen" | b"VUpdate")),
+                _,
+                _,
+                _,
+                CellRef::Text(address),
+                ..,
+            ] => {
+                if self.view_readers.contains(*address) {
+                    opened.extend(&self.opened_through_views);
+                }
+                match self.by_address.get(*address) {
+                    Some(name) => drop(opened.names.insert(name.clone())),
+                    None => opened.has_other_virtual_table |= *opcode == b"VOpen",
+                }
+            }
             _ => {}
         })?;
         Ok(opened)
+    }
+}
+
+/// Returns the address of the virtual table `name`, or `None` if there is no such virtual table.
+fn find_address(cached_connection: &CachedConnection, name: &str) -> Result<Option<Vec<u8>>, SqlError> {
+    let mut found = None;
+    if let Some(mut statement) = prepare_scan(cached_connection, "1", name)? {
+        statement.for_each_instruction(|instruction| {
+            if let [_, CellRef::Text(b"VOpen"), _, _, _, CellRef::Text(address), ..] = instruction {
+                found = Some(address.to_vec());
+            }
+        })?;
+    }
+    Ok(found)
+}
+
+/// Prepares a query for the `columns` of the table or view `name`. Returns `None` if the query is invalid, e.g. because
+/// there is no such table.
+fn prepare_scan<'c>(
+    cached_connection: &'c CachedConnection,
+    columns: &str,
+    name: &str,
+) -> Result<Option<CachedStatement<'c>>, SqlError> {
+    match cached_connection.prepare(&format!("SELECT {columns} FROM main.\"{}\"", name.replace('"', "\"\""))) {
+        Ok((mut statement, _)) => {
+            statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
+            Ok(statement)
+        }
+        // A client's statement on this table fails in the same way, on every node.
+        Err(error) if [SQLITE_ERROR, SQLITE_CORRUPT, SQLITE_TOOBIG].contains(&error.primary_code()) => Ok(None),
+        Err(error) => Err(error),
     }
 }

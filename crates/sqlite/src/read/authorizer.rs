@@ -362,7 +362,7 @@ impl ReadAuthorizer {
         }
         let opened = table_names.opened_by(statement)?;
         let unlisted = (opened.has_other_virtual_table && self.tables.get().is_some()).then_some("(virtual)");
-        for table_name in opened.names.into_iter().chain(unlisted) {
+        for table_name in opened.names.iter().map(String::as_str).chain(unlisted) {
             let read = AuthAction::Read {
                 table_name,
                 column_name: "",

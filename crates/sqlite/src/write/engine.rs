@@ -86,10 +86,9 @@ impl<'a> Engine<'a> {
         }
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
-            if let Some(statement) = statement
-                .as_mut()
-                .filter(|_| self.context.has_flags(StatementFlags::SELECT))
-            {
+            if let Some(statement) = statement.as_mut().filter(|_| {
+                self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL)
+            }) {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
@@ -132,7 +131,7 @@ impl<'a> Engine<'a> {
             return Ok(());
         }
         for table in protected_tables.opened_by(statement)?.names {
-            if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
+            if let Err(reason) = authorizer::authorize_opened_table(self.context, &table) {
                 statement.exclude_from_cache();
                 return Err(SqlError {
                     is_prepare_error: true,

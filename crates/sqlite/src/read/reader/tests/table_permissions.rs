@@ -168,3 +168,35 @@ fn implicit_join_is_checked_in_a_schema_without_views() {
         assert_eq!(lines, ["! not authorized to read table quorlite_run_page"], "{sql}");
     }
 }
+
+#[test]
+fn forbidden_table_cannot_be_read_indirectly() {
+    let databases = ["(1)", "(2), (3)"].map(create_database);
+    for table in forbidden_tables() {
+        let mut options = restricted_options();
+        let index_tables = ["", "_data", "_idx", "_docsize", "_config"].map(|suffix| format!("search{suffix}"));
+        let listed = options.tables.iter().flat_map(|tables| tables.iter().cloned());
+        options.tables = Some(listed.chain(index_tables).chain(["content".to_owned()]).collect());
+        let setup = format!(
+            "DROP TABLE IF EXISTS search; DROP VIEW IF EXISTS content;
+             CREATE VIEW content AS SELECT pet.v AS rowid, pet.v FROM pet JOIN {table} USING(v);
+             CREATE VIRTUAL TABLE search USING fts5(v, content=content)"
+        );
+        for database in &databases {
+            database.writer.execute_batch(&setup).unwrap();
+        }
+        for template in [
+            "SELECT v FROM search",
+            "SELECT value FROM json_each((SELECT json_group_array(pet.v) FROM pet NATURAL JOIN #))",
+            "WITH RECURSIVE toy(v) AS (SELECT 1 UNION SELECT toy.v + 1 FROM toy JOIN # USING(v)) SELECT v FROM toy",
+            "SELECT v FROM pet WHERE v IN #",
+            "SELECT v FROM pet LIMIT (SELECT count(*) FROM #)",
+            "SELECT pet.v FROM pet JOIN # ON 1",
+        ] {
+            let query = [Statement::new(template.replace('#', table))];
+            let [first, second] = (databases.each_ref()).map(|db| run_query(&mut db.open_reader(), &query, &options));
+            assert_eq!(first, second, "{}", query[0].sql);
+            assert!(first.iter().any(|line| line.starts_with('!')), "{first:?}");
+        }
+    }
+}

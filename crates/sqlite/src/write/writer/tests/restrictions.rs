@@ -533,3 +533,28 @@ fn join_using_cannot_read_what_a_write_may_not_read() {
         }
     }
 }
+
+#[test]
+fn virtual_table_cannot_read_a_protected_table_through_a_view() {
+    for (table, column, error) in [
+        ("sqlite_quorlite_replies", "reply", "reserved"),
+        ("pragma_data_version", "data_version", "differs between nodes"),
+        ("t", "n", ""),
+    ] {
+        let mut db = Fixture::new();
+        db.execute(&format!(
+            "CREATE TABLE t(n); CREATE TABLE guess({column});
+             CREATE VIEW \"it's\" AS SELECT 1 AS rowid, 1 AS a FROM guess JOIN {table} USING({column});
+             CREATE VIRTUAL TABLE ft USING fts5(a, content='IT''S')"
+        ));
+        for sql in [
+            "INSERT INTO t SELECT a FROM ft",
+            "INSERT INTO ft(ft) VALUES('rebuild')",
+            "DELETE FROM ft",
+        ] {
+            let reply = db.execute(sql);
+            let is_denied = reply.starts_with('!');
+            assert!(is_denied != error.is_empty() && reply.contains(error), "{sql}: {reply}");
+        }
+    }
+}
