@@ -10,8 +10,8 @@
 //! ```
 //!
 //! For example, if a client sends 1,000 wrong passwords concurrently, at most one check per second acquires the lock
-//! and the rest time out. A previously accepted password bypasses the lock, so users who have logged in before are not
-//! delayed.
+//! and the rest time out. A previously accepted password bypasses the lock, unless the same address has just sent a
+//! wrong password for the same user. Other users behind the same proxy are therefore not delayed.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -31,15 +31,11 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
 use crate::audit::AuditLog;
-use crate::users::{CredentialLookup, Error, Grant, RngUnavailable, Users, find_node_credentials};
+use crate::users::{CredentialLookup, Error, FAILED_LOGIN_DELAY, Grant, RngUnavailable, Users, find_node_credentials};
 use crate::{Credentials, Permission, Permissions};
 
 #[cfg(test)]
 mod tests;
-
-/// Delay before a client's invalid credentials are rejected. After a wrong password, other uncached passwords from the
-/// same address are not checked until this delay has elapsed.
-pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum time that a password check waits for earlier checks from the same client address.
 const LOGIN_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -133,9 +129,9 @@ impl AccessControl {
         CallerIdentity::trusted(file.and_then(|file| file.with_loaded(|loaded| loaded.node_credentials.clone())))
     }
 
-    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if another
-    /// node forwarded the request. Forwarded requests are not delayed, because the forwarding node has already
-    /// throttled its own clients.
+    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if the
+    /// credentials have already passed the login throttle: another node forwarded the request, or an open stream is
+    /// checked again. Such checks are not delayed.
     ///
     /// # Errors
     ///
@@ -162,7 +158,11 @@ impl AccessControl {
         let Some(credentials) = credentials.filter(|_| !caller.public_permissions.allows(permission)) else {
             return Authorization::Decided(caller.authorize(Grant::default()));
         };
-        match users.look_up(credentials) {
+        let found = match from {
+            Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
+            None => users.look_up(credentials),
+        };
+        match found {
             CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
             CredentialLookup::Invalid | CredentialLookup::Unverified => {
                 let (file, audit_log) = (Arc::clone(file), self.audit_log.clone());

@@ -12,8 +12,8 @@
 //!
 //! Invariants:
 //! * Passwords are compared in constant time and kept as keyed hashes.
-//! * A wrong password is rejected after a delay, whether or not the user exists. A previously accepted password is
-//!   never delayed.
+//! * A wrong password is rejected after a delay, whether or not the user exists. A client address can test about
+//!   one password per second.
 //! * Secrets never appear in `Debug` output or errors.
 
 pub mod access;

@@ -19,7 +19,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
 use std::hint::black_box;
-use std::sync::{Arc, OnceLock};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
@@ -29,6 +31,7 @@ use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use tokio::time::Instant;
 
 use crate::audit::{parse_date, today};
 use crate::{Credentials, Permissions};
@@ -53,6 +56,10 @@ const KNOWN_FIELDS: [&str; 7] = [
 /// An unknown field is treated as a typo if its Jaro-Winkler similarity to a known field is at least this high. Likely
 /// mistakes such as "expiration" score 0.84 or more, and annotations such as "usage" score 0.75 or less.
 const TYPO_SIMILARITY_MIN: f64 = 0.8;
+
+/// Delay before a client's invalid credentials are rejected. After a wrong password, other passwords from the same
+/// address are not checked until this delay has elapsed, except for the cached passwords of other users.
+pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -91,6 +98,8 @@ struct User {
     secret: StoredPassword,
     /// The HMAC of the correct password, cached at the first successful login to avoid repeating the slow hash.
     cached_login: OnceLock<Tag>,
+    /// The client addresses that have recently sent a wrong password, and until when they may not use `cached_login`.
+    throttled_until: Mutex<HashMap<IpAddr, Instant>>,
     grant: Grant,
 }
 
@@ -185,6 +194,27 @@ impl Users {
                 CredentialLookup::Valid(user.grant.clone())
             }
             Some(_) | None => CredentialLookup::Unverified,
+        }
+    }
+
+    /// Like [`Self::look_up`], but does not accept a cached password if `client` has sent a wrong password for the same
+    /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the correct
+    /// guess by its immediate response.
+    pub(crate) fn look_up_throttled(&self, credentials: &Credentials, client: IpAddr) -> CredentialLookup {
+        let is_cached = |user: &&User| credentials.token.is_empty() && user.cached_login.get().is_some();
+        let Some(user) = self.users.get(&credentials.username).filter(is_cached) else {
+            return self.look_up(credentials);
+        };
+        let found = self.look_up(credentials);
+        let mut throttled_until = user.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        if matches!(found, CredentialLookup::Unverified) {
+            let now = Instant::now();
+            throttled_until.retain(|_, until| *until > now);
+            throttled_until.insert(client, now + FAILED_LOGIN_DELAY);
+        }
+        match throttled_until.get(&client) {
+            Some(until) if *until > Instant::now() => CredentialLookup::Unverified,
+            Some(_) | None => found,
         }
     }
 
@@ -294,6 +324,7 @@ impl Users {
             User {
                 secret,
                 cached_login,
+                throttled_until: Mutex::default(),
                 grant,
             },
         );

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{AccessControl, AccessDenied, FAILED_LOGIN_DELAY, RELOAD_INTERVAL};
+use super::{AccessControl, AccessDenied, RELOAD_INTERVAL};
 use crate::Credentials;
 use crate::Permission::{Execute, Query, Status};
-use crate::users::{self, Error};
+use crate::users::{self, Error, FAILED_LOGIN_DELAY};
 
 struct Fixture {
     _dir: tempfile::TempDir,
@@ -124,6 +124,24 @@ async fn password_guessing_is_throttled_without_delaying_cached_logins() {
         "{checked} checked, {throttled} throttled"
     );
     assert!(start.elapsed() <= 3 * FAILED_LOGIN_DELAY);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cached_password_cannot_be_found_by_concurrent_guessing() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let log_in = |password: &str, from| access.authorize(ada_credentials(password), Query, from);
+    assert!(log_in("s3cret", CLIENT_ADDRESS).await.is_ok());
+    let mut guesses = Vec::new();
+    for guess in ["1", "2", "3", "4", "s3cret"] {
+        guesses.push(tokio::spawn(log_in(guess, CLIENT_ADDRESS)));
+    }
+    let start = Instant::now();
+    assert!(log_in("s3cret", Some(([192, 0, 2, 2], 1).into())).await.is_ok());
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    assert_eq!(guesses.pop().unwrap().await.unwrap(), Err(AccessDenied::Throttled));
+    let start = Instant::now();
+    assert!(log_in("s3cret", CLIENT_ADDRESS).await.is_ok());
+    assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test]

@@ -347,9 +347,9 @@ impl Connection {
         }
     }
 
-    async fn authenticate(&mut self, credentials: Option<Credentials>) {
+    async fn authenticate(&mut self, credentials: Option<Credentials>, from: Option<SocketAddr>) {
         let access = self.state.service.access();
-        let authorized = access.authorize(credentials, Permission::Query, self.client).await;
+        let authorized = access.authorize(credentials, Permission::Query, from).await;
         self.identity = authorized.map_err(|denied| HranaError::new("AUTH_JWT_INVALID", denied.to_string()));
     }
 
@@ -358,7 +358,7 @@ impl Connection {
     async fn handle_request(&mut self, id: i32, hrana_request: SocketRequest, bytes: usize) -> Option<Message> {
         if let Ok(identity) = &self.identity {
             // Authenticate again, because the users file may have changed.
-            self.authenticate(identity.credentials().cloned()).await;
+            self.authenticate(identity.credentials().cloned(), None).await;
         }
         let identity = match &self.identity {
             Ok(identity) => identity.clone(),
