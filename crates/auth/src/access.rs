@@ -194,12 +194,25 @@ impl fmt::Debug for AccessControl {
 /// The reason why a request was denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
-    /// The credentials are missing or invalid, or do not grant the permission.
+    /// The credentials are missing or invalid.
     #[error("unauthorized")]
     Unauthorized,
+    /// The credentials are valid, but do not grant this permission.
+    #[error("permission denied: this request requires the \"{}\" permission", .0.name())]
+    MissingPermission(Permission),
     /// The password was not checked because the client's address is throttled.
     #[error("too many failed login attempts from this address, so the password was not checked; try again later")]
     Throttled,
+}
+
+impl Permissions {
+    fn require(self, permission: Permission) -> Result<(), AccessDenied> {
+        match permission {
+            Permission::Request => self.require(Permission::Query).and(self.require(Permission::Execute)),
+            _ if self.allows(permission) => Ok(()),
+            _ => Err(AccessDenied::MissingPermission(permission)),
+        }
+    }
 }
 
 /// A caller's permissions and the credentials that it presented, if any.
@@ -243,6 +256,11 @@ impl CallerIdentity {
         self.permissions.allows(permission)
     }
 
+    /// Fails with [`AccessDenied::MissingPermission`] unless the caller has `permission`.
+    pub fn require(&self, permission: Permission) -> Result<(), AccessDenied> {
+        self.permissions.require(permission)
+    }
+
     /// Returns the caller's username in the users file, if any.
     pub fn name(&self) -> Option<&str> {
         self.details.as_ref()?.grant.name.as_deref()
@@ -270,8 +288,8 @@ impl PendingCaller {
     /// Authorizes the caller if `grant`, combined with the public permissions, includes the required permission.
     fn authorize(self, grant: Grant) -> Result<CallerIdentity, AccessDenied> {
         let permissions = grant.permissions.union(self.public_permissions);
-        if !permissions.allows(self.permission) {
-            return Err(AccessDenied::Unauthorized);
+        if let Err(denied) = permissions.require(self.permission) {
+            return Err(grant.name.map_or(AccessDenied::Unauthorized, |_| denied));
         }
         let details = self.credentials.map(|credentials| {
             Arc::new(IdentityDetails {

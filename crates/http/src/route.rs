@@ -228,6 +228,9 @@ pub async fn dispatch(
     let identity = match admitted {
         Ok(identity) => identity,
         Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
+        Err(denied @ AccessDenied::MissingPermission(_)) => {
+            return ApiResponse::failure(StatusCode::UNAUTHORIZED, denied);
+        }
         Err(overloaded @ AccessDenied::Throttled) => return response::retry_later(overloaded),
     };
     request.caller.identity = identity;

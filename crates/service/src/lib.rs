@@ -498,11 +498,6 @@ impl Caller {
 
 /// Fails with [`FailureKind::Unauthorized`] unless `caller` has `permission`.
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
-    if caller.identity.has_permission(permission) {
-        return Ok(());
-    }
-    Err(Error::new(
-        FailureKind::Unauthorized,
-        AccessDenied::Unauthorized.to_string(),
-    ))
+    let required = caller.identity.require(permission);
+    required.map_err(|denied| Error::new(FailureKind::Unauthorized, denied.to_string()))
 }

@@ -373,6 +373,13 @@ async fn permission_grants_only_its_own_routes() {
                 permission => Permissions::from_name(name).unwrap().allows(*permission),
             };
             assert_eq!(response.status != 401, is_allowed, "{name}: {path}");
+            let missing = match (permission, name) {
+                (Permission::Request, "query") => "execute",
+                (Permission::Request, _) => "query",
+                (permission, _) => permission.name(),
+            };
+            let error = format!("permission denied: this request requires the \"{missing}\" permission\n");
+            assert_eq!(response.body != error, is_allowed, "{name}: {path}");
         }
     }
 }
