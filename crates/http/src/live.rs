@@ -20,7 +20,7 @@ use command::changes::Change;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::StreamExt;
-use service::changes::{ChangeItem, ChangeReader, WithoutValues};
+use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
 use service::read::run_cpu_bound;
 use service::{
     Caller, CallerIdentity, EncodeError, Error, FailureKind, MemoryReservation, ReadConsistency, ReadLevel,
@@ -229,7 +229,7 @@ impl MessageSource for Subscription {
         }])
     }
 
-    fn position(&self) -> Option<u64> {
+    fn position(&self) -> Option<EventId> {
         None
     }
 

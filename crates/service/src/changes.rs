@@ -1,5 +1,6 @@
 //! Provides access to captured row changes and to the status of change data capture (CDC).
 
+use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -21,25 +22,62 @@ const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout for committing the log entry that enables change capture.
 const ENABLE_CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A position in the change feed, written as `<cluster ID in hexadecimal>-<log index>`.
+///
+/// A log index alone is ambiguous, because every cluster has an entry 812. A restore and a quorum-loss recovery each
+/// create a new cluster ID, so within one cluster ID, an index always refers to the same history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EventId {
+    /// The cluster ID, or `None` if the client specified only an index, e.g. the index of a backup.
+    pub cluster: Option<u64>,
+    /// The index of the last log entry that the client has received completely.
+    pub index: u64,
+}
+
+impl EventId {
+    /// Parses an event ID or a bare log index. Returns `None` if `text` is neither.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (cluster, index) = match text.split_once('-') {
+            Some((cluster, index)) => (Some(u64::from_str_radix(cluster, 16).ok()?), index),
+            None => (None, text),
+        };
+        let index = index.parse().ok()?;
+        Some(Self { cluster, index })
+    }
+}
+
+impl fmt::Display for EventId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.cluster {
+            Some(cluster) => write!(f, "{cluster:016x}-{}", self.index),
+            None => write!(f, "{}", self.index),
+        }
+    }
+}
+
 impl Service {
-    /// Returns a reader for the row changes made after log index `after`, or for future changes only if `after` is
-    /// `None`.
+    /// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
+    /// returns the cluster ID for the reader's [`EventId`]s.
     ///
     /// If change capture is disabled, this call enables it for the whole cluster, which can take a few seconds.
     ///
     /// # Errors
     ///
     /// Returns [`FailureKind::Busy`] if change capture is not enabled within the caller's timeout, and
-    /// [`FailureKind::Conflict`] if `after` is beyond the end of the cluster's log.
-    pub async fn open_change_reader(&self, caller: &Caller, after: Option<u64>) -> Result<ChangeReader, Error> {
+    /// [`FailureKind::Conflict`] if `after` is not part of this cluster's history.
+    pub async fn open_change_reader(
+        &self,
+        caller: &Caller,
+        after: Option<EventId>,
+    ) -> Result<(ChangeReader, u64), Error> {
         authorize(caller, Permission::Query)?;
         let node = &self.backend()?.node;
         self.enable_change_capture(caller.timeout).await?;
-        let after = after.unwrap_or_else(|| node.applied());
-        if after > node.applied() {
-            // Either this node is lagging, or the index comes from a different cluster. In the second case, the client
-            // would silently miss all changes up to `after`. To tell the cases apart, catch up with the leader and
-            // check again.
+        let is_known =
+            |id: &EventId| id.cluster.is_none_or(|cluster| cluster == node.cluster_id()) && id.index <= node.applied();
+        if let Some(after) = after.filter(|after| !is_known(after)) {
+            // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
+            // with the leader and check again.
             let linearizable_read = ReadRequest {
                 level: ReadLevel::Linearizable,
                 freshness: None,
@@ -48,15 +86,16 @@ impl Service {
                 timeout: caller.timeout,
             };
             node.confirm_read(linearizable_read).await?;
-            if after > node.applied() {
+            if !is_known(&after) {
                 let message = format!(
-                    "log index {after} is beyond the end of this cluster's log: the index is from a different \
-                     cluster, or from before a restore or recovery; start again from a backup"
+                    "cannot resume the change feed after {after}: that position is from a different cluster, or from \
+                     before a restore or recovery; start again from a backup"
                 );
                 return Err(Error::new(FailureKind::Conflict, message));
             }
         }
-        Ok(node.changes().read_after(after))
+        let index = after.map_or_else(|| node.applied(), |after| after.index);
+        Ok((node.changes().read_after(index), node.cluster_id()))
     }
 
     /// Enables change capture for the cluster, and waits until it is active on this node.

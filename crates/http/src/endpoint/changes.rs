@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
-use service::changes::{ChangeItem, ChangeReader};
+use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
     CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, TruncatedBody,
@@ -58,26 +58,24 @@ const RECONNECT_DELAY_MS: u32 = 1000;
 const SSE_CONTENT_TYPE: &str = "text/event-stream";
 const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
-/// Handles `/db/changes`: streams the changes after the log index in `Last-Event-ID` or `from`. Without either, streams
+/// Handles `/db/changes`: streams the changes after the position in `Last-Event-ID` or `from`. Without either, streams
 /// only future changes.
 async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
-    let after = match request
-        .header("last-event-id")
-        .map(Cow::Borrowed)
+    let after = request.header("last-event-id").map(Cow::Borrowed);
+    let after = after
         .or_else(|| request.params.text("from"))
+        .map(|text| EventId::parse(&text));
+    if after == Some(None) {
+        let error = "from and Last-Event-ID must be the id of the last message that you have received, or a log index \
+                     such as the raft_index of a write";
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+    }
+    let (reader, cluster) = match request
+        .service()
+        .open_change_reader(&request.caller, after.flatten())
+        .await
     {
-        None => None,
-        Some(text) => match text.parse() {
-            Ok(index) => Some(index),
-            Err(_) => {
-                let error = "the from parameter must be the last log index that you have received, such as the raft_index \
-                     of a write";
-                return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
-            }
-        },
-    };
-    let reader = match request.service().open_change_reader(&request.caller, after).await {
-        Ok(reader) => reader,
+        Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
         Err(error) => return response::operation_error(request, "", &error),
     };
@@ -86,6 +84,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         reader,
+        cluster,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
         feed: FeedEncoder::new(ChangeView::all()),
@@ -140,8 +139,8 @@ pub(crate) trait MessageSource: Send + 'static {
     /// Returns an error message, which is sent to the client before the stream ends.
     fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
 
-    /// Returns the log index from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<u64>;
+    /// Returns the position from which the client can resume, or `None` if it must start over.
+    fn position(&self) -> Option<EventId>;
 
     /// Restricts future messages to what `identity` may read.
     ///
@@ -152,6 +151,7 @@ pub(crate) trait MessageSource: Send + 'static {
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
+    cluster: u64,
     /// The tables that the client requested; empty means all tables.
     tables: Vec<String>,
     row_ids_only: bool,
@@ -205,8 +205,11 @@ impl MessageSource for ChangeSource {
         }
     }
 
-    fn position(&self) -> Option<u64> {
-        Some(self.reader.position())
+    fn position(&self) -> Option<EventId> {
+        Some(EventId {
+            cluster: Some(self.cluster),
+            index: self.reader.position(),
+        })
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
@@ -330,26 +333,32 @@ impl<S: MessageSource> OpenStream<S> {
     }
 
     fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 32).sum());
+        let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 64).sum());
+        let position = self.source.position();
         for message in messages {
-            if self.is_event_stream {
-                if let Some(index) = message.resumes_after {
-                    bytes.extend_from_slice(format!("id: {index}\n").as_bytes());
-                }
-                bytes.extend_from_slice(b"data: ");
-            }
-            bytes.extend_from_slice(&message.json);
+            let id = position
+                .zip(message.resumes_after)
+                .map(|(id, index)| EventId { index, ..id });
+            let (head, json) = match (id, self.is_event_stream) {
+                (Some(id), true) => (format!("id: {id}\ndata: "), &message.json[..]),
+                // A change feed message is a non-empty JSON object. Insert the ID as its first field.
+                (Some(id), false) => (format!("{{\"id\":\"{id}\","), &message.json[1..]),
+                (None, true) => ("data: ".to_owned(), &message.json[..]),
+                (None, false) => (String::new(), &message.json[..]),
+            };
+            bytes.extend_from_slice(head.as_bytes());
+            bytes.extend_from_slice(json);
             bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
         bytes
     }
 
-    /// Returns a heartbeat, which carries no message but includes the log index from which the client can resume, if
+    /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
     /// there is one.
     fn render_heartbeat(&self) -> Vec<u8> {
         match (self.source.position(), self.is_event_stream) {
-            (Some(index), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {index}\n\n").into_bytes(),
-            (Some(index), false) => format!("{{\"through\":{index}}}\n").into_bytes(),
+            (Some(id), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
+            (Some(id), false) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
             (None, true) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
             (None, false) => b"\n".to_vec(),
         }
