@@ -21,7 +21,7 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -31,6 +31,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
 use crate::audit::AuditLog;
+use crate::ticket::{self, Ticket};
 use crate::users::{CredentialLookup, Error, FAILED_LOGIN_DELAY, Grant, RngUnavailable, Users, find_node_credentials};
 use crate::{Credentials, Permission, Permissions};
 
@@ -52,6 +53,8 @@ pub struct AccessControl {
     /// The users file, or `None` if access control is disabled.
     file: Option<Arc<UsersFile>>,
     audit_log: Option<Arc<AuditLog>>,
+    /// Returns the key that signs tickets, or `None` until this node has joined a cluster.
+    ticket_key: Box<dyn Fn() -> Option<[u8; 32]> + Send + Sync>,
 }
 
 impl AccessControl {
@@ -60,6 +63,7 @@ impl AccessControl {
         Self {
             file: None,
             audit_log: None,
+            ticket_key: Box::new(|| None),
         }
     }
 
@@ -81,7 +85,7 @@ impl AccessControl {
                 hash_permits: Semaphore::new(CONCURRENT_HASHES_MAX),
                 login_locks: Mutex::default(),
             })),
-            audit_log: None,
+            ..Self::disabled()
         })
     }
 
@@ -89,6 +93,12 @@ impl AccessControl {
     pub fn with_audit_log(self, audit_log: Option<AuditLog>) -> Self {
         let audit_log = audit_log.map(Arc::new);
         Self { audit_log, ..self }
+    }
+
+    /// Sets the source of the key that signs tickets. The key must be the same on all nodes.
+    pub fn with_ticket_key(self, key: impl Fn() -> Option<[u8; 32]> + Send + Sync + 'static) -> Self {
+        let ticket_key = Box::new(key);
+        Self { ticket_key, ..self }
     }
 
     /// Returns the audit log, if there is one.
@@ -180,6 +190,53 @@ impl AccessControl {
             }
         }
     }
+
+    /// Returns a ticket with which `identity`, an authorized caller, can request `scope` until `expires`. If queries
+    /// need no credentials, returns a placeholder.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`AccessDenied::NoTicketKey`], or [`AccessDenied::Unauthorized`] if the user no longer exists.
+    pub fn issue_ticket(
+        &self,
+        identity: &CallerIdentity,
+        scope: &str,
+        expires: SystemTime,
+    ) -> Result<String, AccessDenied> {
+        let (Some(file), Some(_), Some(credentials)) = (&self.file, identity.name(), identity.credentials()) else {
+            return Ok("anonymous".to_owned());
+        };
+        let ticket = ticket::sign(&file.current_users(), &self.ticket_key()?, credentials, scope, expires);
+        ticket.ok_or(AccessDenied::Unauthorized)
+    }
+
+    /// Authenticates a caller by `ticket`. The identity has only the `query` permission, and no credentials with which
+    /// requests could be forwarded.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`AccessDenied::InvalidTicket`], [`AccessDenied::MissingPermission`] or [`AccessDenied::NoTicketKey`].
+    pub fn authorize_ticket(&self, ticket: &Ticket, now: SystemTime) -> Result<CallerIdentity, AccessDenied> {
+        let mut identity = CallerIdentity {
+            permissions: Permission::Query.to_set(),
+            details: None,
+        };
+        if let Some(file) = self.file.as_ref().filter(|_| !self.allows_anonymous(Permission::Query)) {
+            let grant = ticket::verify(&file.current_users(), &self.ticket_key()?, ticket, now);
+            let grant = grant.ok_or(AccessDenied::InvalidTicket)?;
+            grant.permissions.require(Permission::Query)?;
+            identity.details = Some(Arc::new(IdentityDetails {
+                credentials: None,
+                grant,
+            }));
+        }
+        Ok(identity)
+    }
+
+    fn ticket_key(&self) -> Result<Key, AccessDenied> {
+        let key = (self.ticket_key)().ok_or(AccessDenied::NoTicketKey)?;
+        Ok(Key::new(HMAC_SHA256, &key))
+    }
 }
 
 impl fmt::Debug for AccessControl {
@@ -200,6 +257,12 @@ pub enum AccessDenied {
     /// The credentials are valid, but do not grant this permission.
     #[error("permission denied: this request requires the \"{}\" permission", .0.name())]
     MissingPermission(Permission),
+    /// The ticket is malformed, forged, revoked or expired, or has a different scope.
+    #[error("the ticket has expired or is not valid for this request; get a new one from /db/ticket")]
+    InvalidTicket,
+    /// This node does not have the cluster secret, from which the key for tickets is derived.
+    #[error("this node cannot issue or check tickets until it has joined a cluster; try again later")]
+    NoTicketKey,
     /// The password was not checked because the client's address is throttled.
     #[error("too many failed login attempts from this address, so the password was not checked; try again later")]
     Throttled,

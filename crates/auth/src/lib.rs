@@ -11,19 +11,21 @@
 //! ```
 //!
 //! Invariants:
-//! * Passwords are compared in constant time and kept as keyed hashes.
+//! * Passwords are compared in constant time and kept only as hashes.
 //! * A wrong password is rejected after a delay, whether or not the user exists. A client address can test about
 //!   one password per second.
 //! * Secrets never appear in `Debug` output or errors.
 
 pub mod access;
 pub mod audit;
+mod ticket;
 pub mod users;
 
 use std::fmt;
 
-pub use crate::access::{AccessControl, AccessDenied, CallerIdentity, client_network};
+pub use crate::access::{AccessControl, AccessDenied, Authorization, CallerIdentity, client_network};
 pub use crate::audit::AuditLog;
+pub use crate::ticket::Ticket;
 pub use crate::users::Error;
 
 /// The permission that an operation requires. Each variant's documentation starts with its name in the users file, if

@@ -96,6 +96,8 @@ pub struct Grant {
 
 struct User {
     secret: StoredPassword,
+    /// A hash of the password or password hash in the users file. Unlike `secret`, it is the same on every node.
+    secret_hash: String,
     /// The HMAC of the correct password, cached at the first successful login to avoid repeating the slow hash.
     cached_login: OnceLock<Tag>,
     /// The client addresses that have recently sent a wrong password, and until when they may not use `cached_login`.
@@ -125,6 +127,12 @@ struct Token {
     grant: Grant,
     /// The last day on which the token is valid, in days since the Unix epoch, or `None` if the token never expires.
     last_day: Option<u64>,
+}
+
+impl Token {
+    fn is_current(&self) -> bool {
+        self.last_day.is_none_or(|last| today() <= last)
+    }
 }
 
 /// The result of the fast credential check, [`Users::look_up`].
@@ -181,9 +189,7 @@ impl Users {
     pub fn look_up(&self, credentials: &Credentials) -> CredentialLookup {
         if !credentials.token.is_empty() {
             return match self.tokens.get(&hash_token(&credentials.token)) {
-                Some(token) if token.last_day.is_none_or(|last| today() <= last) => {
-                    CredentialLookup::Valid(token.grant.clone())
-                }
+                Some(token) if token.is_current() => CredentialLookup::Valid(token.grant.clone()),
                 Some(_) | None => CredentialLookup::Invalid,
             };
         }
@@ -237,6 +243,30 @@ impl Users {
         user.cached_login
             .get_or_init(|| self.password_hmac(&credentials.password));
         Some(user.grant.clone())
+    }
+
+    /// Returns the username of the entry that `credentials` refer to, and the hash of that entry's secret.
+    pub(crate) fn find_secret_hash(&self, credentials: &Credentials) -> Option<(&str, &str)> {
+        if credentials.token.is_empty() {
+            let (name, user) = self.users.get_key_value(&credentials.username)?;
+            return Some((name, &user.secret_hash));
+        }
+        let (hash, token) = self.tokens.get_key_value(&hash_token(&credentials.token))?;
+        Some((token.grant.name.as_deref()?, hash))
+    }
+
+    /// Returns the hash of the secret and the grant of each unexpired entry with this username.
+    pub(crate) fn entries_named<'u>(&'u self, name: &'u str) -> impl Iterator<Item = (&'u str, &'u Grant)> {
+        let user = self
+            .users
+            .get(name)
+            .map(|user| (user.secret_hash.as_str(), &user.grant));
+        let tokens = self
+            .tokens
+            .iter()
+            .filter(move |(_, token)| token.grant.name.as_deref() == Some(name) && token.is_current());
+        user.into_iter()
+            .chain(tokens.map(|(hash, token)| (hash.as_str(), &token.grant)))
     }
 
     /// Returns whether [`Self::verify_password`] computes an Argon2id hash.
@@ -303,6 +333,13 @@ impl Users {
                 "user {name} has \"expires\" but no \"token_hash\"; only tokens can expire"
             ));
         }
+        let secret_hash = hash_token(
+            entry
+                .password_hash
+                .as_deref()
+                .or(entry.password.as_deref())
+                .unwrap_or_default(),
+        );
         let secret = match entry.password_hash {
             Some(hash) if !is_argon2id_hash(&hash) => {
                 return Err(format!(
@@ -323,6 +360,7 @@ impl Users {
             name,
             User {
                 secret,
+                secret_hash,
                 cached_login,
                 throttled_until: Mutex::default(),
                 grant,
@@ -483,7 +521,7 @@ pub fn hash_token(token: &str) -> String {
     encode_hex(digest(&SHA256, token.as_bytes()).as_ref())
 }
 
-fn encode_hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         // Writing to a String cannot fail.
         let _ = write!(text, "{byte:02x}");

@@ -18,7 +18,7 @@ use command::request::RequestFailure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, TruncatedBody, into_reserved_bytes};
+use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, TruncatedBody, into_reserved_bytes};
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
@@ -325,4 +325,14 @@ fn go_style_os_error(error: &str) -> String {
     letters
         .next()
         .map_or(String::new(), |first| first.to_lowercase().chain(letters).collect())
+}
+
+/// Builds the response to a request that access control has denied.
+pub fn access_denied(denied: AccessDenied) -> ApiResponse {
+    match denied {
+        AccessDenied::Throttled | AccessDenied::NoTicketKey => retry_later(denied),
+        AccessDenied::Unauthorized | AccessDenied::MissingPermission(_) | AccessDenied::InvalidTicket => {
+            ApiResponse::failure(StatusCode::UNAUTHORIZED, denied)
+        }
+    }
 }

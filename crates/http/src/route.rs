@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,9 +21,9 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use net::BoxFuture;
-use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
+use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
-use crate::endpoint::{READYZ_PATH, ROUTES, dry_run};
+use crate::endpoint::{READYZ_PATH, ROUTES, changes, dry_run};
 use crate::libsql::socket;
 use crate::request::{ApiRequest, Params, RequestBody};
 use crate::response::{self, ApiResponse};
@@ -193,8 +193,6 @@ pub async fn dispatch(
         Method::OPTIONS => Permission::Public,
         _ => route.permission,
     };
-    let credentials = parse_credentials(&head.headers);
-    let admission = state.service.access().authorize(credentials, permission, client);
     let caller = Caller {
         client,
         started_at: began,
@@ -218,6 +216,11 @@ pub async fn dispatch(
         body,
         reservation: None,
     };
+    let access = request.service().access();
+    let admission = match changes::parse_ticket(&request) {
+        Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
+        None => access.authorize(parse_credentials(&request.headers), permission, client),
+    };
     let admitted = admission.await;
     if request.service().access().is_enabled() {
         request.increment_counter(|requests| match admitted {
@@ -228,10 +231,7 @@ pub async fn dispatch(
     let identity = match admitted {
         Ok(identity) => identity,
         Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
-        Err(denied @ AccessDenied::MissingPermission(_)) => {
-            return ApiResponse::failure(StatusCode::UNAUTHORIZED, denied);
-        }
-        Err(overloaded @ AccessDenied::Throttled) => return response::retry_later(overloaded),
+        Err(denied) => return response::access_denied(denied),
     };
     request.caller.identity = identity;
     if route.rejects_method(&request.method) {

@@ -281,9 +281,14 @@ fn handle_request(
     };
     // The console shows its own login prompt when the user lacks a permission, so omit the `WWW-Authenticate`
     // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
-    // because a browser sends its saved credentials only after it has been challenged.
-    let suppress_challenge =
-        request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
+    // because a browser sends its saved credentials only after it has been challenged. An expired ticket must not
+    // open the dialog either.
+    let has_ticket = request
+        .uri()
+        .query()
+        .is_some_and(|query| query.split('&').any(|pair| pair.starts_with("ticket=")));
+    let suppress_challenge = has_ticket
+        || request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
     let is_preflight = request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS) && allow_origin.is_some();
     let mut request = request.map(|body| request::RequestBody::wrap(body, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {

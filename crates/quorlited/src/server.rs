@@ -155,9 +155,9 @@ pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
     let fd_budget = apply_resource_limits(&mut config);
     let backups = BackupConfigs::read(&config.backups)?;
     let cdc = read_cdc_config(&config)?;
-    let access = Arc::new(load_access_control(&config)?);
     let cluster_id = ClusterId::default();
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
+    let access = Arc::new(load_access_control(&config, secrets.clone())?);
     let secret_file = SecretFile::open(&config.store.dir, secrets.clone())?;
     let listeners = Listeners::bind(&config, (&cluster_id, &secrets), fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
@@ -509,11 +509,12 @@ fn read_cluster_secret(config: &Config) -> Result<Option<ClusterSecret>, ServerE
 }
 
 /// Loads the users file and opens the audit log.
-fn load_access_control(config: &Config) -> Result<AccessControl, ServerError> {
+fn load_access_control(config: &Config, secrets: NodeSecrets) -> Result<AccessControl, ServerError> {
     let access = match &config.users_file {
         Some(path) => AccessControl::from_file(path, &config.cluster.join_as)?,
         None => AccessControl::disabled(),
     };
+    let access = access.with_ticket_key(move || Some(secrets.generated()?.derive_key("sign tickets")));
     let audit_log = config.audit_log.as_ref().map(|path| AuditLog::open(path)).transpose();
     Ok(access.with_audit_log(audit_log.map_err(map_system_error("open the audit log (-audit-log)"))?))
 }

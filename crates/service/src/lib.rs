@@ -59,7 +59,10 @@ pub use crate::error::{Error, FailureKind, KEY_EXPIRED, NOT_APPENDED, OUTCOME_UN
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
-pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
+pub use auth::{
+    AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
+    client_network,
+};
 pub use command::request::ReadLevel;
 pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
 pub use sqlite::reply_bytes;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{AccessControl, AccessDenied, RELOAD_INTERVAL};
-use crate::Credentials;
 use crate::Permission::{Execute, Query, Status};
 use crate::users::{self, Error, FAILED_LOGIN_DELAY};
+use crate::{Credentials, Ticket};
 
 struct Fixture {
     _dir: tempfile::TempDir,
@@ -229,4 +229,51 @@ async fn everything_is_allowed_without_users_file() {
     // The credentials are kept because the request may be forwarded to a leader that does have a users file.
     assert_eq!(authorization.credentials(), ada_credentials("any").as_ref());
     assert!(AccessControl::from_file("/nowhere".as_ref(), "").is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
+    let token_hash = users::hash_token("t0ken");
+    let text = format!(
+        r#"[{{"username":"ada","password":"s3cret","perms":["all"]}},
+            {{"username":"ada","token_hash":"{token_hash}","perms":["query"],"tables":["pet"]}}]"#
+    );
+    let fixture = Fixture::new(&text);
+    let [issuer, peer, stranger] =
+        [1, 1, 2].map(|key| fixture.load_access_control().with_ticket_key(move || Some([key; 32])));
+    let (now, ttl) = (std::time::SystemTime::now(), Duration::from_secs(60));
+    let mut tickets = Vec::new();
+    for credentials in [ada_credentials("s3cret"), Some(Credentials::token("t0ken"))] {
+        let user = issuer.authorize(credentials, Query, None).await.unwrap();
+        let text = issuer.issue_ticket(&user, "q=1", now + ttl).unwrap();
+        let present = |text: &str, scope: &str| Ticket {
+            text: text.to_owned(),
+            scope: scope.to_owned(),
+        };
+        let ticket = present(&text, "q=1");
+        let holder = peer.authorize_ticket(&ticket, now).unwrap();
+        assert_eq!((holder.name(), holder.tables()), (user.name(), user.tables()));
+        assert!(holder.has_permission(Query) && !holder.has_permission(Execute));
+        for denied in [
+            peer.authorize_ticket(&ticket, now + ttl),
+            stranger.authorize_ticket(&ticket, now),
+            peer.authorize_ticket(&present(&text, "q=2"), now),
+            peer.authorize_ticket(&present(&format!("9{text}"), "q=1"), now),
+            peer.authorize_ticket(&present(&text[..text.len() - 2], "q=1"), now),
+            peer.authorize_ticket(&present("99999999999.\u{e9}1.", "q=1"), now),
+        ] {
+            assert_eq!(denied, Err(AccessDenied::InvalidTicket));
+        }
+        tickets.push(ticket);
+    }
+    std::fs::write(&fixture.path, text.replace("s3cret", "n3w").replace("query", "status")).unwrap();
+    tokio::time::advance(RELOAD_INTERVAL).await;
+    let denials: Vec<_> = tickets
+        .iter()
+        .map(|ticket| peer.authorize_ticket(ticket, now).unwrap_err())
+        .collect();
+    assert_eq!(
+        denials,
+        [AccessDenied::InvalidTicket, AccessDenied::MissingPermission(Query)]
+    );
 }

@@ -5,23 +5,23 @@
 //! disk instead of in memory (invariant D12).
 
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::stream;
-use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
+use hyper::{Method, StatusCode};
 use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, TruncatedBody,
+    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, Ticket,
+    TruncatedBody,
 };
 use tokio::time::Instant;
 
 use crate::ApiState;
-use crate::endpoint::{GET, GET_POST, sql};
+use crate::endpoint::{GET, GET_POST, POST, sql};
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
 use crate::live::Subscription;
 use crate::request::ApiRequest;
@@ -34,7 +34,12 @@ use crate::route::{ApiRoute, json_route};
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(handle_changes(request))),
     json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(handle_subscribe(request))),
+    json_route("/db/ticket", Exactly, POST, Permission::Query, |request| Box::pin(async move { handle_ticket(request) })),
 ];
+
+/// The lifetime of a ticket, unless the client sets `ttl`.
+const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
+const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
@@ -105,6 +110,53 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
         Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
         Err(error) => response::sql_error(request, &error),
     }
+}
+
+/// Handles `/db/ticket`: issues a ticket for the live query in `q`, or otherwise for the change feed of `tables`.
+fn handle_ticket(request: &ApiRequest) -> ApiResponse {
+    let ttl = request
+        .params
+        .text("ttl")
+        .map_or(Some(TICKET_TTL_DEFAULT), |ttl| service::duration::parse(&ttl));
+    let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
+    };
+    let scope = ticket_scope(request, if request.params.has_flag("q") { "q" } else { "tables" });
+    match request
+        .service()
+        .access()
+        .issue_ticket(&request.caller.identity, &scope, SystemTime::now() + ttl)
+    {
+        Ok(ticket) => {
+            let issued = serde_json::json!({"ticket": ticket, "expires_in": ttl.as_secs()});
+            ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
+        }
+        Err(denied) => response::access_denied(denied),
+    }
+}
+
+/// Returns the request's ticket, if it has one and its endpoint accepts tickets. A POST request cannot use a ticket,
+/// because its query is in the body and would not be covered by the ticket's scope.
+pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
+    let text = request
+        .params
+        .text("ticket")
+        .filter(|_| request.method == Method::GET)?
+        .into_owned();
+    let scope = match request.uri.path() {
+        "/db/changes" => ticket_scope(request, "tables"),
+        "/db/subscribe" => ticket_scope(request, "q"),
+        _ => return None,
+    };
+    Some(Ticket { text, scope })
+}
+
+/// Returns the scope that restricts a ticket to the request's value of the parameter `name`.
+fn ticket_scope(request: &ApiRequest, name: &str) -> String {
+    format!(
+        "{name}={}",
+        request.params.bytes(name).unwrap_or_default().escape_ascii()
+    )
 }
 
 /// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
@@ -234,7 +286,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let open = OpenStream {
         state: Arc::clone(&request.state),
         credentials: request.caller.identity.credentials().cloned(),
-        client: request.caller.client,
+        ticket: parse_ticket(request),
         checked_at: Instant::now(),
         is_event_stream,
         has_begun: false,
@@ -266,7 +318,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
 struct OpenStream<S> {
     state: Arc<ApiState>,
     credentials: Option<Credentials>,
-    client: Option<SocketAddr>,
+    ticket: Option<Ticket>,
     /// When the permission was last checked.
     checked_at: Instant,
     is_event_stream: bool,
@@ -313,12 +365,20 @@ impl<S: MessageSource> OpenStream<S> {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = self.state.service.access();
-        let admitted = access
-            .authorize(self.credentials.clone(), Permission::Query, self.client)
-            .await;
+        let admitted = match &self.ticket {
+            Some(ticket) => access.authorize_ticket(ticket, SystemTime::now()),
+            None => {
+                access
+                    .authorize(self.credentials.clone(), Permission::Query, None)
+                    .await
+            }
+        };
+        if admitted == Err(AccessDenied::InvalidTicket) {
+            return Err("the ticket has expired or was revoked; get a new one from /db/ticket");
+        }
         match admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
             true => Ok(()),
-            false => Err("this user no longer has permission to read the change feed"),
+            false => Err("this user no longer has permission to read this stream"),
         }
     }
 

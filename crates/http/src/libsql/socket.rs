@@ -329,8 +329,11 @@ impl Connection {
 
     /// Handles a `hello` message, and returns the response.
     async fn log_in(&mut self, token: Option<String>) -> Message {
-        self.authenticate(token.filter(|token| !token.is_empty()).map(Credentials::token))
-            .await;
+        self.authenticate(
+            token.filter(|token| !token.is_empty()).map(Credentials::token),
+            self.client,
+        )
+        .await;
         if self.identity.is_ok() && self.socket_permit.is_none() {
             self.socket_permit = SOCKET_PERMITS.try_acquire().ok();
             self.meter

@@ -243,6 +243,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/", Permission::Query),
     ("/db/changes", Permission::Query),
     ("/db/subscribe", Permission::Query),
+    ("/db/ticket", Permission::Query),
     ("/", Permission::Public),
     ("/console", Permission::Public),
     ("/console", Permission::Ui),
