@@ -6,9 +6,10 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context as _, Result};
+use launcher::ServerProcess;
 use parking_lot::Mutex;
 
 use crate::shell;
@@ -24,7 +25,7 @@ pub struct NodeCopy {
 struct State {
     /// Whether the copied directory exists. This does not imply that a process is running on it.
     exists: bool,
-    child: Option<Child>,
+    child: Option<ServerProcess>,
 }
 
 impl NodeCopy {
@@ -61,13 +62,10 @@ impl NodeCopy {
             .create(true)
             .append(true)
             .open(self.dir.with_extension("copy.log"))?;
-        let child = Command::new(program)
-            .args(rest)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("could not start a node on the copied data directory")?;
+        let mut command = Command::new(program);
+        command.args(rest);
+        let child =
+            ServerProcess::spawn(command, log).context("could not start a node on the copied data directory")?;
         self.state.lock().child = Some(child);
         Ok(())
     }
@@ -79,9 +77,6 @@ impl NodeCopy {
             child
                 .kill()
                 .context("could not kill the node on the copied data directory")?;
-            child
-                .wait()
-                .context("could not wait for the node on the copied data directory to exit")?;
         }
         if std::mem::take(&mut state.exists) {
             std::fs::remove_dir_all(&self.dir).context("could not delete the copied data directory")?;

@@ -7,12 +7,12 @@ use std::fs::OpenOptions;
 use std::net::SocketAddrV4;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use launcher::{ServerProcess, Signal};
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal, kill_process};
 
 use crate::copies::NodeCopy;
 use crate::disk::{FaultyDisk, PowerLossMode};
@@ -59,7 +59,7 @@ pub struct NodeProcess {
 }
 
 struct State {
-    child: Option<Child>,
+    child: Option<ServerProcess>,
     /// Whether the process should be restarted when it is not running.
     should_run: bool,
     is_paused: bool,
@@ -209,7 +209,7 @@ impl NodeProcess {
         })
     }
 
-    fn spawn(&self) -> Result<Child> {
+    fn spawn(&self) -> Result<ServerProcess> {
         let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         let (program, rest) = self.args.split_first().context("the node's command line is empty")?;
         // Preload the powerloss library only into the server, not into the `nsenter` or `setpriv` wrapper, which
@@ -221,18 +221,11 @@ impl NodeProcess {
             .map(|(name, value)| format!("{name}={value}"));
         let position = rest.iter().position(|word| word.ends_with("quorlited")).unwrap_or(0);
         let (wrapper, server) = rest.split_at(position);
-        Command::new(program)
-            .args(wrapper)
-            .arg("env")
-            .args(variables)
-            .args(server)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            // Use a separate process group, so that Ctrl-C reaches only the suite.
-            .process_group(0)
-            .spawn()
-            .with_context(|| format!("could not start {}", self.name))
+        let mut command = Command::new(program);
+        command.args(wrapper).arg("env").args(variables).args(server);
+        // Use a separate process group, so that Ctrl-C reaches only the suite.
+        command.process_group(0);
+        ServerProcess::spawn(command, log).with_context(|| format!("could not start {}", self.name))
     }
 
     /// Kills the process with SIGKILL. Unlike a power loss, this preserves unsynced writes. The node stays down until
@@ -248,17 +241,21 @@ impl NodeProcess {
     pub fn send_kill(&self) -> Result<bool> {
         let mut state = self.state.lock();
         state.should_run = false;
-        match &mut state.child {
-            Some(child) => child.kill().map(|()| true).context("could not kill a node"),
-            None => Ok(false),
+        let Some(child) = &mut state.child else {
+            return Ok(false);
+        };
+        // `poll` may have reaped the process after an earlier call.
+        if child.try_wait()?.is_none() {
+            child.send_signal(Signal::KILL).context("could not kill a node")?;
         }
+        Ok(true)
     }
 
     /// Waits for the killed process to exit. This is the second half of [`NodeProcess::kill`].
     pub fn reap(&self) -> Result<()> {
         let mut state = self.state.lock();
         if let Some(mut child) = state.child.take() {
-            child.wait().context("could not wait for a node")?;
+            child.kill().context("could not wait for a node")?;
         }
         state.is_paused = false;
         match state.expected_exit {
@@ -456,18 +453,16 @@ impl NodeProcess {
 
 impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // If the suite runs without a PID namespace, nothing else would kill the process.
+        // Kill the process before its disk is dropped.
         _ = self.kill();
     }
 }
 
 fn send_signal(state: &State, signal: Signal) -> bool {
-    let pid = state
+    state
         .child
         .as_ref()
-        .and_then(|child| i32::try_from(child.id()).ok())
-        .and_then(Pid::from_raw);
-    pid.is_some_and(|pid| kill_process(pid, signal).is_ok())
+        .is_some_and(|child| child.send_signal(signal).is_ok())
 }
 
 /// Returns whether the process exited with status 1, as opposed to being killed by a signal or panicking.

@@ -8,12 +8,9 @@ mod dialogues;
 mod files;
 mod migrate;
 mod node;
-#[path = "../../../../testing/ports.rs"]
-mod ports;
 mod proxy;
 mod rolling_restart;
 mod rqbench;
-mod run;
 mod scripts;
 mod server;
 mod terminal;

@@ -1,28 +1,27 @@
 //! Runs a real `quorlited` on free ports, and kills it when the test ends.
 
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use launcher::{Addresses, ServerProcess, poll_until};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-
-use crate::ports::free_port;
 
 /// Timeout for every wait in the tests.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running node.
 pub struct Node {
-    child: Child,
+    process: ServerProcess,
     /// Inter-node address.
-    raft_address: SocketAddr,
+    raft_address: String,
     /// HTTP port on 127.0.0.1.
     pub port: u16,
     /// The temporary directory that contains the node's data and the test's files.
@@ -46,7 +45,7 @@ impl Node {
     pub fn start_cluster() -> Vec<Node> {
         let mut nodes = vec![Node::start_with(&[])];
         for _ in 0..2 {
-            let join = nodes[0].raft_address.to_string();
+            let join = nodes[0].raft_address.clone();
             nodes.push(Node::start_with(&["-join", &join]));
         }
         nodes
@@ -54,29 +53,24 @@ impl Node {
 
     /// Returns the node ID, which defaults to the inter-node address.
     pub fn id(&self) -> String {
-        self.raft_address.to_string()
+        self.raft_address.clone()
     }
 
     /// Returns the process id.
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// Starts a node with extra flags and waits until it is ready.
     pub fn start_with(flags: &[&str]) -> Node {
         let dir = tempfile::tempdir().unwrap();
-        let (http_address, raft_address) = (free_address(), free_address());
-        let child = server_command([http_address, raft_address], dir.path(), flags)
-            .spawn()
-            .unwrap();
-        let node = Node {
-            child,
+        let (process, port, raft_address) = start_server(dir.path(), flags);
+        Node {
+            process,
             raft_address,
-            port: http_address.port(),
+            port,
             dir,
-        };
-        wait_until("node readiness", || is_ready(node.port));
-        node
+        }
     }
 
     /// Returns the path of the file `name` in the node's temporary directory.
@@ -116,18 +110,11 @@ impl Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 /// A node that is restarted whenever it exits, as under a service manager.
 pub struct SupervisedNode {
     /// HTTP port on 127.0.0.1.
     pub port: u16,
-    raft_address: SocketAddr,
+    raft_address: String,
     pid: Arc<AtomicU32>,
     should_stop: Arc<AtomicBool>,
     supervisor: Option<JoinHandle<()>>,
@@ -142,7 +129,7 @@ impl SupervisedNode {
     pub fn start_cluster(dir: &Path) -> Vec<SupervisedNode> {
         let mut nodes = vec![SupervisedNode::start(dir, &[])];
         for _ in 0..2 {
-            let join = nodes[0].raft_address.to_string();
+            let join = nodes[0].raft_address.clone();
             nodes.push(SupervisedNode::start(dir, &["-join", &join]));
         }
         nodes
@@ -154,28 +141,28 @@ impl SupervisedNode {
     }
 
     fn start(dir: &Path, flags: &[&str]) -> SupervisedNode {
-        let addresses = [free_address(), free_address()];
-        let file = dir.join(addresses[1].to_string());
-        let home = dir.join(addresses[0].to_string());
-        let release = dir.join("releases-ahead");
-        let mut command = server_command(addresses, &home, flags);
-        let (pid, should_stop) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicBool::new(false)));
+        let home = tempfile::tempdir_in(dir).unwrap().keep();
+        let (mut process, port, raft_address) = start_server(&home, flags);
+        let (file, release) = (dir.join(&raft_address), dir.join("releases-ahead"));
+        std::fs::write(&file, process.id().to_string()).unwrap();
+        let (pid, should_stop) = (Arc::new(AtomicU32::new(process.id())), Arc::new(AtomicBool::new(false)));
         let shared = (Arc::clone(&pid), Arc::clone(&should_stop));
         let supervisor = std::thread::spawn(move || {
             while !shared.1.load(Ordering::SeqCst) {
-                // Simulate an upgrade by passing the number in the `releases-ahead` file, if that file exists, to the
-                // new process.
+                if process.try_wait().unwrap().is_none() {
+                    std::thread::park_timeout(Duration::from_millis(10));
+                    continue;
+                }
                 let ahead = std::fs::read_to_string(&release).unwrap_or_default();
-                let mut child = command.env("QUORLITE_TEST_RELEASES_AHEAD", ahead).spawn().unwrap();
-                std::fs::write(&file, child.id().to_string()).unwrap();
-                shared.0.store(child.id(), Ordering::SeqCst);
-                child.wait().unwrap();
+                process.set_env("QUORLITE_TEST_RELEASES_AHEAD", &ahead);
+                process.restart().unwrap();
+                std::fs::write(&file, process.id().to_string()).unwrap();
+                shared.0.store(process.id(), Ordering::SeqCst);
             }
         });
-        wait_until("node readiness", || is_ready(addresses[0].port()));
         SupervisedNode {
-            port: addresses[0].port(),
-            raft_address: addresses[1],
+            port,
+            raft_address,
             pid,
             should_stop,
             supervisor: Some(supervisor),
@@ -186,26 +173,18 @@ impl SupervisedNode {
 impl Drop for SupervisedNode {
     fn drop(&mut self) {
         self.should_stop.store(true, Ordering::SeqCst);
-        let Some(supervisor) = self.supervisor.take() else {
-            return;
-        };
-        while !supervisor.is_finished() {
-            send_signal(self.pid.load(Ordering::SeqCst), Signal::KILL);
-            std::thread::yield_now();
-        }
+        self.supervisor.take().map(JoinHandle::join);
     }
 }
 
-fn server_command([http, raft]: [SocketAddr; 2], dir: &Path, flags: &[&str]) -> Command {
-    let mut command = Command::new(server_binary_path());
-    command
-        .args(["-http-addr", &http.to_string(), "-raft-addr", &raft.to_string()])
-        .arg("-stop-delay=0s")
-        .args(flags)
-        .arg(dir.join("data"))
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    command
+/// Starts a node with its data below `dir`, and waits until it is ready. Also returns the node's HTTP port and its
+/// inter-node address.
+fn start_server(dir: &Path, flags: &[&str]) -> (ServerProcess, u16, String) {
+    let (command, addresses) = (Command::new(server_binary_path()), Addresses::free());
+    let mut process = ServerProcess::start_node(command, &addresses, flags, &dir.join("data")).unwrap();
+    process.wait_ready(&addresses.http).unwrap();
+    let (_, port) = addresses.http.split_once(':').unwrap();
+    (process, port.parse().unwrap(), addresses.raft)
 }
 
 pub fn is_ready(port: u16) -> bool {
@@ -222,13 +201,9 @@ pub fn http_get(port: u16, path: &str) -> Option<String> {
     Some(response)
 }
 
-/// Waits until `condition` is true. Panics after [`WAIT_TIMEOUT`].
+/// Waits until `condition` is true. Panics if the wait times out.
 pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::yield_now();
-    }
+    poll_until(what, || condition().then_some(())).unwrap();
 }
 
 /// Sends a signal to a process that this test started. Ignores a process that has already exited.
@@ -236,10 +211,6 @@ pub fn send_signal(pid: u32, signal: Signal) {
     if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
         let _ = kill_process(pid, signal);
     }
-}
-
-fn free_address() -> SocketAddr {
-    SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()))
 }
 
 /// Returns a command that runs the shell under the name `rqlite`.

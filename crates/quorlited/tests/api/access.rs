@@ -1,11 +1,11 @@
 //! Tests protection against cross-site requests, DNS rebinding and connection exhaustion.
 
-use std::io::{Read, Write};
+use std::io::Write;
 use std::net::TcpStream;
 
 use hyper::Method;
 
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::server::{Addresses, TestServer, send_raw_get, temp_data_dir};
 
 #[tokio::test]
 async fn cross_origin_write_is_rejected() {
@@ -34,16 +34,6 @@ async fn cross_origin_write_is_rejected() {
     // Load balancer health checks may use any host name.
     let response = send_raw_get(&server, "/readyz", "Host: other.example");
     assert!(response.starts_with("HTTP/1.1 200"), "{response}");
-}
-
-/// Sends a GET request with only `headers` and `Connection: close`, and returns the raw response.
-pub fn send_raw_get(server: &TestServer, target: &str, headers: &str) -> String {
-    let mut socket = TcpStream::connect(&server.http).unwrap();
-    let request = format!("GET {target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
-    socket.write_all(request.as_bytes()).unwrap();
-    let mut response = String::new();
-    socket.read_to_string(&mut response).unwrap();
-    response
 }
 
 #[tokio::test]

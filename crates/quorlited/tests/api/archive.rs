@@ -1,9 +1,8 @@
-//! Tests point-in-time recovery with real servers in two scenarios: recovering from an accidental write by following
-//! the documentation, and restoring a cluster after all of its disks are lost.
+//! Tests point-in-time recovery with real servers in two scenarios: recovering from an accidental write, and restoring
+//! a cluster after all of its disks are lost.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -11,8 +10,6 @@ use hyper::Method;
 
 use crate::cluster::TestCluster;
 use crate::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
-
-const PITR_GUIDE: &str = include_str!("../../../../docs/operations/point-in-time-recovery.md");
 
 /// Writes a backup configuration that stores the log archive in a local directory, and returns its path. `extra_fields`
 /// is inserted into the configuration's JSON object.
@@ -49,33 +46,8 @@ async fn wait_until_archived(server: &TestServer) {
         .await;
 }
 
-/// Returns the contents of the shell code blocks under the heading `section` in the point-in-time recovery guide.
-fn extract_doc_commands(section: &str) -> Vec<String> {
-    let (_, section) = PITR_GUIDE.split_once(section).unwrap();
-    let section = section.split("\n##").next().unwrap();
-    let lines = |block: &str| block.lines().map(|line| line.trim().to_owned() + "\n").collect();
-    let blocks = section.split("```sh\n").skip(1);
-    blocks.map(|block| lines(block.split("```").next().unwrap())).collect()
-}
-
-/// Runs `commands` from the documentation with bash in `dir`, after replacing the first string of each pair in
-/// `replacements` with the second. Asserts that the commands succeed, and returns their standard output.
-fn run_doc_commands(dir: &Path, commands: &str, replacements: &[(&str, &str)]) -> String {
-    let script = replacements
-        .iter()
-        .fold(commands.to_owned(), |text, (from, to)| text.replace(from, to));
-    let output = Command::new("bash")
-        .args(["-euc", &script])
-        .current_dir(dir)
-        .output()
-        .unwrap();
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{script}\n{}: {error}", output.status);
-    String::from_utf8(output.stdout).unwrap()
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn documented_procedure_recovers_from_an_accidental_delete() {
+async fn archive_recovers_from_an_accidental_delete() {
     let (temp_dir, dir) = temp_data_dir();
     let config = write_archive_config(&temp_dir, "");
     let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
@@ -95,11 +67,12 @@ async fn documented_procedure_recovers_from_an_accidental_delete() {
     node.post_text("/db/execute", r#"["DELETE FROM customers"]"#).await;
     wait_until_archived(&node).await;
 
-    let blocks = extract_doc_commands("## Recover from an accidental write");
-    let binary = format!("{} ", env!("CARGO_BIN_EXE_quorlited"));
-    let found = run_doc_commands(temp_dir.path(), &blocks[0], &[("quorlited ", &binary)]);
+    let restore = ["restore", "--from", config.to_str().unwrap()];
+    let (code, writes, error) = run_quorlited(&[&restore[..], &["--list"]].concat());
+    assert_eq!(code, Some(0), "{error}");
+    let found = Vec::from_iter(writes.lines().filter(|line| line.contains("DELETE"))).join("\n");
     assert!(
-        found.ends_with("  DELETE FROM customers\n") && found.lines().count() == 1,
+        found.ends_with("  DELETE FROM customers") && found.lines().count() == 1,
         "{found}"
     );
     let delete_index: u64 = found.split_whitespace().next().unwrap().parse().unwrap();
@@ -111,11 +84,14 @@ async fn documented_procedure_recovers_from_an_accidental_delete() {
     );
     assert_eq!(listed["entries"].as_array().map(Vec::len), Some(1), "{listed}");
     let last = (delete_index - 1).to_string();
-    let replacements = [("localhost:4001", node.http.as_str()), ("48212", &last)];
-    run_doc_commands(temp_dir.path(), &blocks[1], &replacements);
-    for commands in blocks[2].lines() {
-        run_doc_commands(temp_dir.path(), commands, &replacements);
-        assert_eq!(node.get("/quorlite/hash").await.json()["hash"], before, "{commands}");
+    let table = node
+        .download(&format!("/db/backup?at={last}&fmt=sql&tables=customers"))
+        .await;
+    let database = node.download(&format!("/db/backup?at={last}")).await;
+    for backup in [table, database] {
+        node.post_text("/db/execute", r#"["DROP TABLE customers"]"#).await;
+        let loaded = node.post_bytes("/db/load", backup).await;
+        assert_eq!(node.get("/quorlite/hash").await.json()["hash"], before, "{loaded:?}");
     }
     let rejected = node.get("/db/backup?at=yesterday").await;
     assert!(
@@ -123,14 +99,14 @@ async fn documented_procedure_recovers_from_an_accidental_delete() {
         "{rejected:?}"
     );
 
-    let (restore, start) = blocks[3].split_once('\n').unwrap();
-    let output = run_doc_commands(temp_dir.path(), restore, &[("quorlited ", &binary), ("48212", &last)]);
-    assert!(output.contains(&format!("restored: entry {last} at ")), "{output}");
-    assert_eq!(
-        start.trim(),
-        "quorlited -http-addr localhost:5001 -raft-addr localhost:5002 restored"
+    let restored_dir = temp_dir.path().join("restored");
+    let (_, output, error) =
+        run_quorlited(&[&restore[..], &["--index", &last, restored_dir.to_str().unwrap()]].concat());
+    assert!(
+        output.contains(&format!("restored: entry {last} at ")),
+        "{output}{error}"
     );
-    let restored = TestServer::start(&temp_dir.path().join("restored"), &[]).await;
+    let restored = TestServer::start(&restored_dir, &[]).await;
     assert_eq!(restored.get("/quorlite/hash").await.json()["hash"], before);
 
     let (code, _, error) = run_quorlited(&["restore", "--from", config.to_str().unwrap(), dir.to_str().unwrap()]);

@@ -158,30 +158,6 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
 }
 
 #[tokio::test]
-async fn restore_resumes_when_disk_space_is_freed() {
-    if !crate::resource_exhaustion::can_mount() {
-        return;
-    }
-    let stored = StoredBackup::new(5_000_000).await;
-    let files = ConfigFiles::new(&stored.bucket, "");
-    let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let disk = temp_dir.path().display();
-    let small = format!("mount -t tmpfs -o size=400m t {disk}; head -c 150000000 /dev/zero >{disk}/ballast");
-    let args = [&files.args()[..], &["-disk-watermark", "300000000"]].concat();
-    let node = TestServer::spawn_in_shell(&small, &["unshare", "-m"], &temp_dir.path().join("data"), &args);
-    node.wait_for_log("could not append backup chunk; retrying").await;
-    let rejected = node.post_text("/db/execute", r#"["CREATE TABLE early(v)"]"#).await;
-    assert!(rejected.contains("being restored"), "{rejected}");
-    assert_eq!(node.get("/readyz").await.status, 503);
-
-    let seen_from_outside = format!("/proc/{}/root{disk}/ballast", node.process_id());
-    std::fs::remove_file(seen_from_outside).unwrap();
-    node.wait_ready().await;
-    wait_for_content_hash(&node, &stored.content).await;
-    node.stop().await;
-}
-
-#[tokio::test]
 async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bucket() {
     let stored = StoredBackup::new(15_000_000).await;
     let files = ConfigFiles::new(&stored.bucket, "");

@@ -1,10 +1,9 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
-use std::time::{Duration, Instant};
-
 use hyper::Method;
 use tokio_rustls::TlsConnector;
 
+pub use crate::server::assert_same_content;
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
 
 /// Flags for tests that need the first node to remain the leader. With the default timeout, a busy machine can delay
@@ -135,25 +134,6 @@ pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
     assert_eq!(redirected.status, 301);
     let location = format!("{scheme}://{}/db/execute?redirect", first.http);
     assert_eq!(redirected.header("location"), Some(location.as_str()));
-}
-
-/// Waits until all nodes report the same applied index and content hash.
-pub async fn assert_same_content(nodes: &[TestServer]) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut ticker = tokio::time::interval(Duration::from_millis(10));
-    // Query every node in each round, because any of them may be behind, and an election appends another entry.
-    loop {
-        let mut hashes = Vec::new();
-        for node in nodes {
-            let response = node.get("/quorlite/hash").await;
-            hashes.push((response.status, response.body));
-        }
-        if hashes.iter().all(|hash| hash.0 == 200 && hash.1 == hashes[0].1) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{hashes:?}\n{}", nodes[0].log());
-        ticker.tick().await;
-    }
 }
 
 #[tokio::test]

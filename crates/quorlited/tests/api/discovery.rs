@@ -6,8 +6,8 @@ mod stores;
 use std::path::PathBuf;
 
 use crate::peer_authentication::write_users_file;
-use crate::ports::free_port;
 use crate::server::{Addresses, TestServer, temp_data_dir};
+use launcher::free_port;
 use name_server::NameServer;
 use stores::FakeKvStore;
 

@@ -20,12 +20,9 @@ mod divergence;
 mod docker_entrypoint;
 mod extensions;
 mod headers;
-mod hostile;
 mod monitoring;
 mod node;
 mod peer_authentication;
-#[path = "../../../../testing/ports.rs"]
-mod ports;
 mod reads;
 mod recovery;
 mod reference;

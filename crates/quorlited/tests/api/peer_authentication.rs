@@ -1,13 +1,9 @@
 //! Tests authentication on the inter-node port.
 
-use std::time::Duration;
-
-use net::{Channel, Dial as _, NodeSecrets, TcpTransport};
 use tokio::net::TcpStream;
-use tokio::runtime::Handle;
 
 use crate::cluster::TestCluster;
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::server::{Addresses, TestServer, assert_unauthenticated_peer_can_only_join, temp_data_dir};
 
 /// A users file in which any client may read and write, but only the user `node` may join the cluster.
 const USERS_JSON: &str = r#"[
@@ -20,19 +16,6 @@ pub fn write_users_file(temp_dir: &tempfile::TempDir) -> [String; 4] {
     let path = temp_dir.path().join("users.json");
     std::fs::write(&path, USERS_JSON).unwrap();
     ["-auth", path.to_str().unwrap(), "-join-as", "node"].map(str::to_owned)
-}
-
-/// Asserts that a peer without the cluster secret can open only `Channel::Admission`, the channel for join requests.
-pub async fn assert_unauthenticated_peer_can_only_join(node: &TestServer) {
-    let unauthenticated = TcpTransport::new(Duration::from_secs(20), Handle::current, NodeSecrets::default());
-    for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
-        let rejected = unauthenticated.dial(&node.raft, channel).await.unwrap_err();
-        assert!(
-            rejected.to_string().contains("do not share a cluster secret"),
-            "{rejected}"
-        );
-    }
-    unauthenticated.dial(&node.raft, Channel::Admission).await.unwrap();
 }
 
 #[tokio::test]

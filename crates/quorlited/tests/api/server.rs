@@ -1,10 +1,8 @@
 //! Test helpers that run a server process on free ports and send HTTP requests to it.
 
-use std::fs::{DirEntry, read_dir, read_to_string};
-use std::io::{BufRead, BufReader};
+use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -12,13 +10,15 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
+pub use launcher::Addresses;
+use launcher::{ServerProcess, Signal};
+use net::{Channel, Dial as _, NodeSecrets, TcpTransport};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-
-use crate::ports::free_port;
 
 /// The default timeout for waiting on a condition in these tests.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,28 +27,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A server process, which is killed when dropped.
 pub struct TestServer {
-    child: Child,
-    log: Arc<Mutex<String>>,
-    reader: Option<std::thread::JoinHandle<()>>,
+    process: ServerProcess,
     tls: Option<TlsConnector>,
     pub http: String,
     pub raft: String,
-}
-
-/// An HTTP address and a Raft address.
-pub struct Addresses {
-    pub http: String,
-    pub raft: String,
-}
-
-impl Addresses {
-    pub fn free() -> Self {
-        let address = || format!("127.0.0.1:{}", free_port());
-        Self {
-            http: address(),
-            raft: address(),
-        }
-    }
 }
 
 /// A complete HTTP response.
@@ -112,38 +94,12 @@ impl TestServer {
     }
 
     pub fn process_id(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
-    fn spawn_command(mut command: Command, dir: &Path, addresses: &Addresses, args: &[&str]) -> Self {
-        let mut child = command
-            .args([
-                "-http-addr",
-                &addresses.http,
-                "-raft-addr",
-                &addresses.raft,
-                "-stop-delay=0s",
-            ])
-            .args(args)
-            .arg(dir)
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let log = Arc::new(Mutex::new(String::new()));
-        let lines = BufReader::new(child.stderr.take().unwrap()).lines();
-        let log_buffer = Arc::clone(&log);
-        let reader = std::thread::spawn(move || {
-            for line in lines.map_while(Result::ok) {
-                let mut log_buffer = log_buffer.lock().unwrap();
-                log_buffer.push_str(&line);
-                log_buffer.push('\n');
-            }
-        });
+    fn spawn_command(command: Command, dir: &Path, addresses: &Addresses, args: &[&str]) -> Self {
         Self {
-            child,
-            log,
-            reader: Some(reader),
+            process: ServerProcess::start_node(command, addresses, args, dir).unwrap(),
             tls: None,
             http: addresses.http.clone(),
             raft: addresses.raft.clone(),
@@ -158,7 +114,7 @@ impl TestServer {
 
     /// Returns everything that the server has logged so far.
     pub fn log(&self) -> String {
-        self.log.lock().unwrap().clone()
+        self.process.log()
     }
 
     /// Waits until the log contains `text`.
@@ -171,20 +127,18 @@ impl TestServer {
         }
     }
 
+    /// Sends the signal `name`, e.g. `TERM`.
     pub fn send_signal(&self, name: &str) {
-        let status = Command::new("kill")
-            .args([&format!("-{name}"), &self.child.id().to_string()])
-            .status();
-        assert!(status.unwrap().success());
-        // SIGSTOP stops threads one by one, so wait until all of them have stopped.
-        let threads = format!("/proc/{}/task", self.child.id());
-        let is_running =
-            |thread: DirEntry| read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "));
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        while name == "STOP" && read_dir(&threads).unwrap().flatten().any(is_running) {
-            assert!(Instant::now() < deadline, "process did not stop");
-            std::thread::yield_now();
-        }
+        let sent = match name {
+            "STOP" => self.process.pause(),
+            "CONT" => self.process.send_signal(Signal::CONT),
+            "HUP" => self.process.send_signal(Signal::HUP),
+            "INT" => self.process.send_signal(Signal::INT),
+            "KILL" => self.process.send_signal(Signal::KILL),
+            "TERM" => self.process.send_signal(Signal::TERM),
+            _ => panic!("unknown signal {name}"),
+        };
+        sent.unwrap();
     }
 
     /// Waits for the process to exit.
@@ -192,9 +146,7 @@ impl TestServer {
         let deadline = Instant::now() + TEST_TIMEOUT;
         let mut ticker = tokio::time::interval(POLL_INTERVAL);
         loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                // Wait until the reader thread has collected the rest of the process's log.
-                self.reader.take().map(std::thread::JoinHandle::join);
+            if let Some(status) = self.process.try_wait().unwrap() {
                 return status;
             }
             assert!(Instant::now() < deadline, "still running:\n{}", self.log());
@@ -203,7 +155,7 @@ impl TestServer {
     }
 
     pub fn has_exited(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
+        self.process.try_wait().unwrap().is_some()
     }
 
     /// Sends SIGTERM and asserts that the server exits successfully.
@@ -322,18 +274,52 @@ where
     Ok(sender)
 }
 
-impl Drop for TestServer {
-    fn drop(&mut self) {
-        // The process may already have exited.
-        self.child.kill().ok();
-        self.child.wait().ok();
-    }
-}
-
 /// Returns a temporary directory, and the path of a data directory inside it that does not exist yet. Dropping the
 /// `TempDir` deletes both.
 pub fn temp_data_dir() -> (tempfile::TempDir, PathBuf) {
     let temp_dir = tempfile::tempdir().unwrap();
     let dir = temp_dir.path().join("data");
     (temp_dir, dir)
+}
+
+/// Sends a GET request with only `headers` and `Connection: close`, and returns the raw response.
+pub fn send_raw_get(server: &TestServer, target: &str, headers: &str) -> String {
+    let mut socket = std::net::TcpStream::connect(&server.http).unwrap();
+    let request = format!("GET {target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
+    socket.write_all(request.as_bytes()).unwrap();
+    let mut response = String::new();
+    socket.read_to_string(&mut response).unwrap();
+    response
+}
+
+/// Waits until all nodes report the same applied index and content hash.
+pub async fn assert_same_content(nodes: &[TestServer]) {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(Duration::from_millis(10));
+    // Query every node in each round, because any of them may be behind, and an election appends another entry.
+    loop {
+        let mut hashes = Vec::new();
+        for node in nodes {
+            let response = node.get("/quorlite/hash").await;
+            hashes.push((response.status, response.body));
+        }
+        if hashes.iter().all(|hash| hash.0 == 200 && hash.1 == hashes[0].1) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{hashes:?}\n{}", nodes[0].log());
+        ticker.tick().await;
+    }
+}
+
+/// Asserts that a peer without the cluster secret can open only `Channel::Admission`, the channel for join requests.
+pub async fn assert_unauthenticated_peer_can_only_join(node: &TestServer) {
+    let unauthenticated = TcpTransport::new(Duration::from_secs(20), Handle::current, NodeSecrets::default());
+    for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
+        let rejected = unauthenticated.dial(&node.raft, channel).await.unwrap_err();
+        assert!(
+            rejected.to_string().contains("do not share a cluster secret"),
+            "{rejected}"
+        );
+    }
+    unauthenticated.dial(&node.raft, Channel::Admission).await.unwrap();
 }

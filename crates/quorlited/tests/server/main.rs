@@ -2,6 +2,4 @@
 
 mod conformance;
 mod nodes;
-#[path = "../../../../testing/ports.rs"]
-mod ports;
 mod wire;

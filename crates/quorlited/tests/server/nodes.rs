@@ -1,23 +1,14 @@
 //! Runs nodes as `quorlited` processes, each with its own directory and ports. A process is killed when its handle is
 //! dropped.
 
-use std::fs::File;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::process::Command;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result};
+use launcher::{Addresses, ServerProcess, poll_until};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::ports::free_port;
 use crate::wire;
-
-/// The timeout for every wait. It is longer than any startup or election should take, even on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A server process.
 pub struct NodeProcess {
@@ -27,7 +18,7 @@ pub struct NodeProcess {
     pub http: String,
     /// The `host:port` address on which the node accepts connections from other nodes.
     pub raft: String,
-    process: Child,
+    process: ServerProcess,
 }
 
 /// A cluster of server processes.
@@ -37,50 +28,7 @@ pub struct ProcessCluster {
     root: TempDir,
 }
 
-impl Drop for NodeProcess {
-    fn drop(&mut self) {
-        // Ignore errors: the process may already have exited.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 impl NodeProcess {
-    fn start(root: &Path, id: &str, [http, raft]: [String; 2], flags: &[String]) -> Result<Self> {
-        let home = root.join(id);
-        std::fs::create_dir(&home)?;
-        let process = Command::new(env!("CARGO_BIN_EXE_quorlited"))
-            .args(["-node-id", id, "-http-addr", &http, "-raft-addr", &raft])
-            .args(flags)
-            .arg(home.join("data"))
-            .stdin(Stdio::null())
-            .stdout(File::create(home.join("stdout"))?)
-            .stderr(File::create(home.join("stderr"))?)
-            .spawn()
-            .context("start quorlited")?;
-        Ok(Self {
-            id: id.to_owned(),
-            http,
-            raft,
-            process,
-        })
-    }
-
-    fn wait_ready(&mut self, root: &Path) -> Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            if wire::get(&self.http, "/readyz").is_ok_and(|response| response.status == 200) {
-                return Ok(());
-            }
-            let stderr = || std::fs::read_to_string(root.join(&self.id).join("stderr")).unwrap_or_default();
-            if let Some(status) = self.process.try_wait()? {
-                bail!("{} exited with {status}: {}", self.id, stderr());
-            }
-            ensure!(Instant::now() < deadline, "{} is not ready: {}", self.id, stderr());
-            thread::park_timeout(POLL_INTERVAL);
-        }
-    }
-
     /// Returns the part of the node's `/status` response that `key` selects, e.g. `store.raft.state`.
     pub fn fetch_status(&self, key: &str) -> Result<Value> {
         let response = wire::get(&self.http, &format!("/status?key={key}"))?;
@@ -97,42 +45,40 @@ impl ProcessCluster {
     /// time, the error includes that node's log.
     pub fn start(size: usize, flags: &[String]) -> Result<Self> {
         let root = tempfile::tempdir()?;
-        let ports: Vec<u16> = (0..2 * size).map(|_| free_port()).collect();
-        let addrs: Vec<[String; 2]> = ports
-            .chunks(2)
-            .map(|pair| [loopback_address(pair[0]), loopback_address(pair[1])])
-            .collect();
-        let mut flags = flags.to_vec();
-        if size > 1 {
-            let join = addrs
-                .iter()
-                .map(|[_, raft]| raft.as_str())
-                .collect::<Vec<_>>()
-                .join(",");
-            flags.extend([
-                "-bootstrap-expect".to_owned(),
-                size.to_string(),
-                "-join".to_owned(),
-                join,
-            ]);
-        }
+        let addresses: Vec<Addresses> = (0..size).map(|_| Addresses::free()).collect();
+        let join = Vec::from_iter(addresses.iter().map(|node| node.raft.as_str())).join(",");
+        let expected = size.to_string();
         let mut cluster = Self {
             nodes: Vec::new(),
             root,
         };
-        for (at, pair) in addrs.into_iter().enumerate() {
-            let node = NodeProcess::start(cluster.root.path(), &format!("n{}", at + 1), pair, &flags)?;
-            cluster.nodes.push(node);
+        for (at, addresses) in addresses.into_iter().enumerate() {
+            let id = format!("n{}", at + 1);
+            let mut args = vec!["-node-id", &id];
+            args.extend(flags.iter().map(String::as_str));
+            if size > 1 {
+                args.extend(["-bootstrap-expect", &expected, "-join", &join]);
+            }
+            let command = Command::new(env!("CARGO_BIN_EXE_quorlited"));
+            let dir = cluster.root.path().join(&id).join("data");
+            let process = ServerProcess::start_node(command, &addresses, &args, &dir)?;
+            let Addresses { http, raft } = addresses;
+            cluster.nodes.push(NodeProcess {
+                id,
+                http,
+                raft,
+                process,
+            });
         }
         for node in &mut cluster.nodes {
-            node.wait_ready(cluster.root.path())?;
+            node.process.wait_ready(&node.http)?;
         }
         Ok(cluster)
     }
 
     /// Waits for a node to report that it is the leader.
     pub fn wait_for_leader(&self) -> Result<&NodeProcess> {
-        wait_for("leader", || {
+        wait_for("a leader", || {
             let leader = self.nodes.iter().find(|node| node.is_leader().unwrap_or(false));
             Ok(leader)
         })
@@ -141,7 +87,7 @@ impl ProcessCluster {
     /// Waits until the first follower and the leader agree on who the leader is, and returns that follower. In a
     /// single-node cluster, returns the leader.
     pub fn wait_for_follower(&self) -> Result<&NodeProcess> {
-        wait_for("follower of the leader", || {
+        wait_for("a follower of the leader", || {
             let leader = self.wait_for_leader()?;
             let follower = self.nodes.iter().find(|node| node.id != leader.id).unwrap_or(leader);
             let knows_leader = |node: &NodeProcess| {
@@ -157,7 +103,7 @@ impl ProcessCluster {
         let survivor = choose(self)?.id.clone();
         self.nodes.retain(|node| node.id == survivor);
         let survivor = &self.nodes[0];
-        wait_for("survivor without a leader", || {
+        wait_for("the survivor to lose its leader", || {
             let response = wire::get(&survivor.http, "/leader")?;
             Ok((response.status == 503).then_some(()))
         })
@@ -171,7 +117,7 @@ impl ProcessCluster {
     /// Waits until `node` reaches the leader's current applied index.
     pub fn wait_applied(&self, node: &NodeProcess) -> Result<()> {
         let wanted = fetch_applied_index(self.wait_for_leader()?)?;
-        wait_for("applied index", || {
+        wait_for("the applied index", || {
             Ok((fetch_applied_index(node)? >= wanted).then_some(()))
         })
     }
@@ -185,16 +131,5 @@ fn fetch_applied_index(node: &NodeProcess) -> Result<u64> {
 
 /// Calls `poll` until it returns a value or the timeout expires.
 fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Result<Option<T>>) -> Result<T> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = poll()? {
-            return Ok(found);
-        }
-        ensure!(Instant::now() < deadline, "no {what} within {TIMEOUT:?}");
-        thread::park_timeout(POLL_INTERVAL);
-    }
-}
-
-fn loopback_address(port: u16) -> String {
-    format!("127.0.0.1:{port}")
+    poll_until(what, || poll().transpose())?
 }

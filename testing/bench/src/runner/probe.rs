@@ -1,45 +1,16 @@
 //! Reads process and server statistics from `/proc` and over HTTP, outside the measurement interval.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::time::Duration;
-
 use anyhow::Context;
+use launcher::http_get;
 use serde_json::Value;
 
 #[cfg(test)]
 mod tests;
 
-const HTTP_READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Endpoints that may report a server's fsync count.
 const FSYNC_COUNTER_ENDPOINTS: [&str; 2] = ["/status", "/debug/vars"];
 /// A JSON field whose name ends in one of these suffixes is treated as the fsync counter.
 const FSYNC_COUNTER_SUFFIXES: [&str; 2] = ["flushes", "num_flushes"];
-
-/// Returns the status code of `GET path`.
-pub fn fetch_status_code(address: &str, path: &str) -> anyhow::Result<u16> {
-    Ok(http_get(address, path)?.0)
-}
-
-/// Returns the status code and body of `GET path`. Uses HTTP/1.0, so that the body ends when the connection closes.
-pub fn http_get(address: &str, path: &str) -> anyhow::Result<(u16, Vec<u8>)> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(HTTP_READ_TIMEOUT))?;
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
-    let mut response = Vec::new();
-    stream.read_to_end(&mut response)?;
-    let head_end = response
-        .windows(4)
-        .position(|window| window == b"\r\n\r\n")
-        .context("HTTP response ended before the end of its headers")?;
-    let status = response
-        .get(9..12)
-        .and_then(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
-    Ok((
-        status.context("HTTP response has no valid status code")?,
-        response.split_off(head_end + 4),
-    ))
-}
 
 /// Fetches the number of log fsyncs from the server at `address`. Returns `None` if the server does not report it.
 pub fn fetch_fsync_count(address: &str) -> Option<u64> {

@@ -9,10 +9,10 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use launcher::free_port;
 use rustix::process::Signal;
 
 use crate::node::{Node, http_get, send_signal, wait_until};
-use crate::ports::free_port;
 
 const APPLICATION_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
 

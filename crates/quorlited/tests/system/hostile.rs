@@ -1,6 +1,5 @@
-//! Sends malicious SQL and connections to single nodes and clusters. If the machine allows the tests to create cgroups,
-//! each node is limited to 1 GiB of memory. The nodes must keep serving requests, and must be able to restart after
-//! `kill -9`.
+//! Sends malicious SQL and connections to single nodes and clusters. A cgroup limits each node to 1 GiB of memory, so
+//! these tests need root. The nodes must keep serving requests, and must be able to restart after `kill -9`.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -10,10 +9,9 @@ use std::path::{Path, PathBuf};
 use hyper::Method;
 use serde_json::json;
 
-use crate::access::send_raw_get;
-use crate::cluster::assert_same_content;
-use crate::peer_authentication::assert_unauthenticated_peer_can_only_join;
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::server::{
+    Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
+};
 
 /// The memory limit for each node: 1 GiB, which is the minimum that a node needs to apply any write.
 const MEMORY_LIMIT_BYTES: &str = "1073741824";
@@ -25,20 +23,20 @@ struct MemoryCgroup {
 }
 
 impl MemoryCgroup {
-    /// Creates a cgroup (v1 or v2) with a memory limit of [`MEMORY_LIMIT_BYTES`]. Returns `None` if this machine does
-    /// not allow the test to create one.
-    fn new(name: &str) -> Option<Self> {
+    /// Creates a cgroup (v1 or v2) with a memory limit of [`MEMORY_LIMIT_BYTES`].
+    fn new(name: &str) -> Self {
         let roots = [
             ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
             ("/sys/fs/cgroup", "memory.max"),
         ];
-        roots.into_iter().find_map(|(root, limit)| {
+        let group = roots.into_iter().find_map(|(root, limit)| {
             let path = Path::new(root).join(format!("quorlite-test-{}-{name}", std::process::id()));
             fs::create_dir(&path).ok()?;
             let group = Self { path, limit };
             fs::write(group.path.join(limit), MEMORY_LIMIT_BYTES).ok()?;
             Some(group)
-        })
+        });
+        group.unwrap_or_else(|| panic!("could not create a memory cgroup; run this test as root"))
     }
 
     /// Returns shell commands that move the shell into this cgroup.
@@ -128,7 +126,7 @@ async fn attack_ports(node: &TestServer) -> Vec<TcpStream> {
 }
 
 /// Sends requests that crashed nodes in earlier versions, and checks that writes still succeed afterward.
-async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
+async fn run_all_attacks(nodes: &[TestServer]) {
     let first = &nodes[0];
     for sql in [
         "CREATE TABLE kept(a)",
@@ -148,12 +146,10 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
     }
     // The statements that use the rejected view fail with a different error, because the view does not exist.
     assert_eq!(rejected, 1);
-    if has_memory_limit {
-        let length = |number| format!("length(group_concat(x,'{number}'))");
-        let lengths: Vec<String> = (0..40).map(length).collect();
-        let response = execute_sql(first, &format!("INSERT INTO zz SELECT {} FROM long", lengths.join("+"))).await;
-        assert!(response.contains("write_discarded"), "{response}");
-    }
+    let length = |number| format!("length(group_concat(x,'{number}'))");
+    let lengths: Vec<String> = (0..40).map(length).collect();
+    let response = execute_sql(first, &format!("INSERT INTO zz SELECT {} FROM long", lengths.join("+"))).await;
+    assert!(response.contains("write_discarded"), "{response}");
     for node in nodes {
         let pointer = node.post(
             "/db/query?level=none",
@@ -166,15 +162,13 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
         let like = "SELECT replace(hex(zeroblob(24999)),'00','a') LIKE replace(hex(zeroblob(24999)),'00','%a') AS y";
         let like = query_sql(node, like).await;
         assert!(like.contains("[[1]]"), "{like}");
-        if has_memory_limit {
-            let long = query_sql(node, "SELECT hex(zeroblob(499999999))").await;
-            assert!(
-                long.contains("more memory than this node has left"),
-                "{}",
-                &long[..long.len().min(500)]
-            );
-            attack_memory(node).await;
-        }
+        let long = query_sql(node, "SELECT hex(zeroblob(499999999))").await;
+        assert!(
+            long.contains("more memory than this node has left"),
+            "{}",
+            &long[..long.len().min(500)]
+        );
+        attack_memory(node).await;
         let _sockets = attack_ports(node).await;
         let written = execute_sql(node, "INSERT INTO kept VALUES(1)").await;
         assert!(written.contains(r#""rows_affected":1"#), "{written}\n{}", node.log());
@@ -185,7 +179,7 @@ async fn run_all_attacks(nodes: &[TestServer], has_memory_limit: bool) {
 /// Asserts that the restarted cluster still has its data and accepts writes.
 async fn assert_survives_attack(count: usize) {
     let groups: Vec<MemoryCgroup> = (1..=count)
-        .filter_map(|number| MemoryCgroup::new(&format!("{count}-{number}")))
+        .map(|number| MemoryCgroup::new(&format!("{count}-{number}")))
         .collect();
     let temp_dirs: Vec<_> = (0..count).map(|_| temp_data_dir()).collect();
     let mut nodes: Vec<TestServer> = Vec::new();
@@ -196,12 +190,10 @@ async fn assert_survives_attack(count: usize) {
         if let Some(first) = &first {
             args.extend(["-join", first]);
         }
-        let enter = groups
-            .get(number)
-            .map_or_else(|| "true".to_owned(), MemoryCgroup::shell_command_to_enter);
+        let enter = groups[number].shell_command_to_enter();
         nodes.push(TestServer::start_in_shell(&enter, &[], dir, &args).await);
     }
-    run_all_attacks(&nodes, groups.len() == count).await;
+    run_all_attacks(&nodes).await;
 
     for node in &nodes {
         node.send_signal("KILL");
@@ -233,9 +225,7 @@ async fn assert_survives_attack(count: usize) {
 
 #[tokio::test]
 async fn node_survives_responses_much_larger_than_their_values() {
-    let Some(group) = MemoryCgroup::new("responses") else {
-        return;
-    };
+    let group = MemoryCgroup::new("responses");
     let (_temp_dir, dir) = temp_data_dir();
     let node = TestServer::start_in_shell(&group.shell_command_to_enter(), &[], &dir, &[]).await;
     execute_sql(&node, "CREATE TABLE b(x BLOB)").await;
@@ -305,9 +295,7 @@ async fn node_survives_responses_much_larger_than_their_values() {
 async fn node_survives_a_large_schema() {
     let group = MemoryCgroup::new("schema");
     let (_temp_dir, dir) = temp_data_dir();
-    let enter = group
-        .as_ref()
-        .map_or_else(|| "true".to_owned(), MemoryCgroup::shell_command_to_enter);
+    let enter = group.shell_command_to_enter();
     let node = TestServer::start_in_shell(&enter, &[], &dir, &[]).await;
     execute_sql(&node, "CREATE TABLE t(a)").await;
     // Each SQLite connection needs 30 MB to parse one of these views, and a transaction uses two connections.
@@ -315,26 +303,24 @@ async fn node_survives_a_large_schema() {
     assert!(!execute_sql(&node, &view("first")).await.contains("error"));
     let rejected = execute_sql(&node, &view("second")).await;
     assert!(rejected.contains("schema is too large"), "{rejected}");
-    if group.is_some() {
-        let mut open = Vec::new();
-        let rejected = loop {
-            let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
-            let token = started["transaction"].as_str().unwrap();
-            let within = [("x-quorlite-transaction", token)];
-            let read = node
-                .send(Method::POST, "/db/query", &within, r#"["SELECT a FROM t"]"#)
-                .await;
-            open.push(token.to_owned());
-            if read.status != 200 {
-                break read;
-            }
-            assert!(open.len() < 6, "schema copies are not counted toward the memory limit");
-        };
-        assert_eq!(rejected.status, 503, "{}", rejected.body);
-        for token in &open {
-            let within = [("x-quorlite-transaction", token.as_str())];
-            node.send(Method::POST, "/db/transaction/rollback", &within, "").await;
+    let mut open = Vec::new();
+    let rejected = loop {
+        let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+        let token = started["transaction"].as_str().unwrap();
+        let within = [("x-quorlite-transaction", token)];
+        let read = node
+            .send(Method::POST, "/db/query", &within, r#"["SELECT a FROM t"]"#)
+            .await;
+        open.push(token.to_owned());
+        if read.status != 200 {
+            break read;
         }
+        assert!(open.len() < 6, "schema copies are not counted toward the memory limit");
+    };
+    assert_eq!(rejected.status, 503, "{}", rejected.body);
+    for token in &open {
+        let within = [("x-quorlite-transaction", token.as_str())];
+        node.send(Method::POST, "/db/transaction/rollback", &within, "").await;
     }
     let written = execute_sql(&node, "INSERT INTO t VALUES(7)").await;
     assert!(written.contains(r#""rows_affected":1"#), "{written}");

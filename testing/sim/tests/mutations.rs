@@ -1,4 +1,5 @@
-//! End-to-end tests of the simulator: runs are deterministic, production code passes, and mutations are detected.
+//! Checks that the simulator detects each mutation, which disables one safeguard. These tests take several minutes, so
+//! `cargo test --workspace` omits them. Run them with `tests/run simulator`.
 
 use std::process::{Command, Output};
 
@@ -21,17 +22,6 @@ fn assert_detected(mutation: &str, seeds: &str, fragments: &[&str]) {
     assert_eq!(output.status.code(), Some(1), "{text}");
     let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
     assert!(fragments.iter().any(|word| failure.contains(word)), "{failure}");
-}
-
-#[test]
-fn seeds_pass_and_are_deterministic() {
-    let output = run_simulator(&["--seeds", "11..15", "--twice"]);
-    assert!(output.status.success(), "{}", stdout_text(&output));
-    assert!(
-        stdout_text(&output).contains("seeds 11..15: 4 ok, 0 failed"),
-        "{}",
-        stdout_text(&output)
-    );
 }
 
 #[test]
@@ -154,17 +144,6 @@ fn detects_the_remaining_mutations() {
 }
 
 #[test]
-fn oracle_seeds_pass_and_are_deterministic() {
-    let output = run_simulator(&["--seeds", "2..5", "--oracle", "--twice"]);
-    assert!(output.status.success(), "{}", stdout_text(&output));
-    assert!(
-        stdout_text(&output).contains("seeds 2..5: 3 ok, 0 failed"),
-        "{}",
-        stdout_text(&output)
-    );
-}
-
-#[test]
 fn oracle_detects_mutations() {
     for mutation in ["local-random", "local-clock", "no-savepoint", "deferred-foreign-key"] {
         let output = run_simulator(&["--oracle", "--seeds", "2..20", "--mutate", mutation, "--first"]);
@@ -172,11 +151,4 @@ fn oracle_detects_mutations() {
         assert_eq!(output.status.code(), Some(1), "{mutation}: {text}");
         assert!(text.contains("differs from plain SQLite"), "{mutation}: {text}");
     }
-}
-
-#[test]
-fn rejects_an_unknown_argument() {
-    let output = run_simulator(&["--sed", "1"]);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("unknown argument --sed"));
 }

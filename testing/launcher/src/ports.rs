@@ -1,14 +1,33 @@
-//! Finds free ports for servers started by tests. The tests of several crates include this file.
+//! Finds free ports for servers started by tests.
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The first port of the range that tests use. The range lies below the kernel's ephemeral ports, because an outgoing
-/// connection could otherwise take a port before the server binds it. Scripts use the ports above this range.
+/// connection could otherwise take a port before the server binds it. The Python tests use higher ports.
 const FIRST: u16 = 10_000;
 
 /// Number of ports to choose from.
 const PORTS: u16 = 8192;
+
+/// The addresses on which a node listens, as `host:port`.
+pub struct Addresses {
+    /// The address of the HTTP API.
+    pub http: String,
+    /// The address for connections from other nodes.
+    pub raft: String,
+}
+
+impl Addresses {
+    /// Returns two loopback addresses that are currently unused.
+    pub fn free() -> Self {
+        let address = || format!("127.0.0.1:{}", free_port());
+        Self {
+            http: address(),
+            raft: address(),
+        }
+    }
+}
 
 /// Returns a loopback port that is currently unused. Calls cycle through the range, so this process does not return a
 /// port again until it has tried all the others.

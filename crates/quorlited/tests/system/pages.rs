@@ -11,23 +11,20 @@
 //! | a block without a language, directly below commands | expected output; ignores line breaks, `…` matches anything |
 //! | `sh,ignore`, below `<!-- not run: … -->` | commands that cannot run in a test, and the reason |
 
-#![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
-
-#[path = "../api/headers.rs"]
-mod headers;
 mod source;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::headers;
 use source::parse_blocks;
 
 /// Timeout for one page, in seconds.
 const TIMEOUT_SECS: &str = "120";
 
 /// Shell code that runs before the commands of every page.
-const SESSION_PRELUDE: &str = include_str!("session.sh");
+const SESSION_PRELUDE: &str = include_str!("pages/session.sh");
 
 macro_rules! pages {
     ($($name:ident $path:literal)*) => {

@@ -1,0 +1,179 @@
+//! Starts and stops `quorlited` processes for integration tests, fault injection and benchmarks.
+//!
+//! A [`ServerProcess`] is killed when it is dropped, so a failed test leaves no server running. The system tests that
+//! are written in Python use `tests/lib/cluster.py` instead.
+
+mod ports;
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+pub use rustix::process::Signal;
+use rustix::process::{Pid, kill_process};
+
+pub use ports::{Addresses, free_port};
+
+/// Timeout for every wait. It is longer than any startup or election takes, even on a heavily loaded machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The interval is short because benchmarks measure a node's startup time by polling.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+const LOG_TAIL_LINES: usize = 5;
+
+/// A server process, which is killed when dropped.
+pub struct ServerProcess {
+    command: Command,
+    child: Child,
+    log: File,
+}
+
+impl ServerProcess {
+    /// Starts a node that listens on `addresses` and stores its data in `dir`. Does not wait until it is ready.
+    ///
+    /// The node's arguments are appended to `command`, which is either `quorlited` or a wrapper that executes it.
+    pub fn start_node(
+        mut command: Command,
+        addresses: &Addresses,
+        flags: &[impl AsRef<OsStr>],
+        dir: &Path,
+    ) -> io::Result<Self> {
+        command.args(["-http-addr", &addresses.http, "-raft-addr", &addresses.raft]);
+        command.arg("-stop-delay=0s").args(flags).arg(dir);
+        Self::spawn(command, tempfile::tempfile()?)
+    }
+
+    /// Runs a complete command line, and writes the process's standard error to `log`. [`Self::log`] requires that the
+    /// file is also open for reading.
+    pub fn spawn(mut command: Command, log: File) -> io::Result<Self> {
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        let child = command.stderr(log.try_clone()?).spawn()?;
+        Ok(Self { command, child, log })
+    }
+
+    /// Returns the process ID.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Returns everything that the server has logged so far, including before a restart.
+    pub fn log(&self) -> String {
+        let length = self.log.metadata().map_or(0, |metadata| metadata.len());
+        let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
+        // A positional read does not move the file offset, which the server shares.
+        match self.log.read_exact_at(&mut bytes, 0) {
+            Ok(()) => String::from_utf8_lossy(&bytes).into_owned(),
+            Err(error) => format!("could not read the server's log: {error}"),
+        }
+    }
+
+    /// Waits until `/readyz` at `http_address` returns 200.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the process exits or the wait times out. The error includes the end of the server's log.
+    pub fn wait_ready(&mut self, http_address: &str) -> io::Result<()> {
+        let outcome = poll_until("the server to become ready", || match self.child.try_wait() {
+            Ok(None) => is_ready(http_address).then_some(Ok(())),
+            Ok(Some(status)) => Some(Err(io::Error::other(format!("the server exited with {status}")))),
+            Err(error) => Some(Err(error)),
+        });
+        outcome.flatten().map_err(|error| {
+            let log = self.log();
+            let lines = Vec::from_iter(log.lines());
+            let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
+            io::Error::other(format!("{error}: {}", tail.join(" / ")))
+        })
+    }
+
+    /// Sends `signal` to the process.
+    pub fn send_signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
+    /// Sends SIGSTOP and waits until it has taken effect. The kernel stops threads one at a time, so the server could
+    /// otherwise still respond to a request after this function returns.
+    pub fn pause(&self) -> io::Result<()> {
+        self.send_signal(Signal::STOP)?;
+        let is_running = |thread: fs::DirEntry| {
+            fs::read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "))
+        };
+        poll_until("the server to stop", || {
+            let mut threads = fs::read_dir(format!("/proc/{}/task", self.id())).ok()?.flatten();
+            (!threads.any(is_running)).then_some(())
+        })
+    }
+
+    /// Returns the exit status, or `None` if the process is still running.
+    pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
+        self.child.try_wait()
+    }
+
+    /// Sends SIGKILL, unless the process has already exited, and waits for it to exit.
+    pub fn kill(&mut self) -> io::Result<()> {
+        self.child.kill()?;
+        self.child.wait().map(drop)
+    }
+
+    /// Sets an environment variable for later calls to [`Self::restart`].
+    pub fn set_env(&mut self, name: &str, value: &str) {
+        self.command.env(name, value);
+    }
+
+    /// Kills the process if it is still running, and starts the same command line again.
+    pub fn restart(&mut self) -> io::Result<()> {
+        self.kill()?;
+        self.child = self.command.spawn()?;
+        Ok(())
+    }
+}
+
+impl Drop for ServerProcess {
+    fn drop(&mut self) {
+        let _ = self.kill();
+    }
+}
+
+/// Calls `poll` until it returns a value.
+///
+/// # Errors
+///
+/// Fails after one minute, with a message that includes `what`.
+pub fn poll_until<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> io::Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        if let Some(value) = poll() {
+            return Ok(value);
+        }
+        if Instant::now() > deadline {
+            return Err(io::Error::other(format!("timed out waiting for {what}")));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns whether `/readyz` at `http_address` returns 200.
+pub fn is_ready(http_address: &str) -> bool {
+    http_get(http_address, "/readyz").is_ok_and(|(status, _)| status == 200)
+}
+
+/// Returns the status code and body of `GET path`. Uses HTTP/1.0, so that the body ends when the connection closes.
+pub fn http_get(address: &str, path: &str) -> io::Result<(u16, Vec<u8>)> {
+    let mut stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes())?;
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response)?;
+    let head_end = response.windows(4).position(|window| window == b"\r\n\r\n");
+    let status = response.get(9..12).and_then(|digits| str::from_utf8(digits).ok());
+    match (status.and_then(|digits| digits.parse().ok()), head_end) {
+        (Some(status), Some(head_end)) => Ok((status, response.split_off(head_end + 4))),
+        _ => Err(io::Error::other(format!("invalid HTTP response from {address}"))),
+    }
+}
