@@ -277,23 +277,11 @@ class Node:
         raise Failed(f"could not read VmRSS of {self.name}")
 
     def content_hash(self):
-        """Returns (log index, content hash) from /quorlite/hash, or None if the server does not have that endpoint."""
+        """Returns (log index, content hash) from /quorlite/hash."""
         response = self.request("GET", "/quorlite/hash", timeout_s=120.0)
-        if response.status == 404:
-            return None
         check(response.status == 200, f"hash on {self.name}: {response.status} {response.body[:200]!r}")
         body = response.json()
         return body["index"], body["hash"]
-
-    def rows_hash(self):
-        """Hashes every row of every table on the client side, reading at level none."""
-        digest = hashlib.sha256()
-        tables = self.query("SELECT name, sql FROM sqlite_master WHERE type='table' ORDER BY name")
-        for name, sql in tables:
-            quoted = name.replace('"', '""')
-            digest.update(f"{name}\n{sql}\n".encode())
-            digest.update(json.dumps(self.query(f'SELECT * FROM "{quoted}" ORDER BY 1')).encode())
-        return digest.hexdigest()
 
 
 def check_one_cluster(nodes, timeout_s=60.0):
@@ -313,7 +301,7 @@ class Cluster:
     """
 
     def __init__(self, size=3, binary=None, flags=(), env_for_node=None, directory=None):
-        self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-proof-"))
+        self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="quorlite-test-"))
         self.binary = pathlib.Path(binary or BIN_DEFAULT).resolve()
         check(self.binary.exists(), f"{self.binary} does not exist; build it, or pass its path with --bin")
         ports = free_ports(2 * size)
@@ -412,14 +400,14 @@ class Cluster:
 
     def check_equal(self):
         """Fails unless all running nodes have the same content. Returns a description of the hash that was compared."""
-        self.wait_converged()
-        hashes = [node.content_hash() for node in self.running()]
-        if None not in hashes:
-            check(len(set(hashes)) == 1, f"content hashes differ: {hashes}", Violation)
-            return f"content hash {hashes[0][1]} at {hashes[0][0]}"
-        rows = [node.rows_hash() for node in self.running()]
-        check(len(set(rows)) == 1, f"rows differ: {rows}", Violation)
-        return f"rows {rows[0][:16]}"
+        def hashes_at_one_index():
+            # An election or a periodic verification can append an entry between two requests.
+            self.wait_converged()
+            hashes = [node.content_hash() for node in self.running()]
+            return hashes if len({index for index, _ in hashes}) == 1 else None
+        hashes = wait_for(hashes_at_one_index, "content hashes at a common index", 120.0)
+        check(len(set(hashes)) == 1, f"content hashes differ: {hashes}", Violation)
+        return f"content hash {hashes[0][1]} at {hashes[0][0]}"
 
 
 def run_test(name, scenario):

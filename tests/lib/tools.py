@@ -1,14 +1,25 @@
-"""Finds the external tools that tests need on PATH, or installs them into target/tools."""
+"""Installs the external tools that tests need, from Debian or into target/tools, unless they are already on PATH."""
 
 import os
 import shutil
 import subprocess
 import sys
 
-from cluster import ROOT
+from cluster import ROOT, check
 
 TOOLS = ROOT / "target" / "tools"
 HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"
+
+
+def install_debian_packages(packages):
+    """Installs the missing programs in `packages`, which maps a program's name to its Debian package."""
+    missing = sorted({package for program, package in packages.items() if shutil.which(program) is None})
+    if not missing:
+        return
+    check(os.geteuid() == 0, f"required packages are missing; run apt-get install {' '.join(missing)} as root")
+    for args in (["update"], ["install", "--yes", "--no-install-recommends", *missing]):
+        done = subprocess.run(["apt-get", "-qq", *args], env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
+        check(done.returncode == 0, f"could not install {' '.join(missing)}")
 
 
 def with_packages(*packages):

@@ -1,0 +1,27 @@
+name: Long test suite
+
+on:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
+        # need Docker, systemd or micromamba.
+        group: [simulator, mutations, chaos, selftest, fuzz, api, clients, supervisor, applications, docs]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --cgroupns=host --init
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - run: .ci/run --long ${{ matrix.group }}
