@@ -245,6 +245,9 @@ pub struct AbortTransaction {
     /// The idempotency key of the transaction's COMMIT.
     #[prost(message, optional, tag = "1")]
     pub key: Option<IdempotencyKey>,
+    /// If not empty, replaces the message of the stored reply, which any later entry with the same key receives.
+    #[prost(string, tag = "2")]
+    pub note: String,
 }
 
 /// The empty payload of [`CommandAction::Verify`], which starts a consistency check.

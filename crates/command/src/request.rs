@@ -269,6 +269,10 @@ pub struct ClientKey {
     /// node's flags.
     #[prost(uint64, tag = "6")]
     pub bytes_max: u64,
+    /// Whether `quorlite proxy` generated the key. Its client cannot retry with the key, so a disconnect cancels the
+    /// write.
+    #[prost(bool, tag = "7")]
+    pub is_from_proxy: bool,
 }
 
 /// The idempotency key that a node generates when it forwards a write to the leader, so that the node can safely resend

@@ -19,6 +19,7 @@ use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
+use service::session::{Attempt, KeyedRequest};
 use service::{Caller, ReadLevel, Service, duration};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
@@ -559,6 +560,12 @@ static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency
 /// The header with the latest log index that the client had seen before its first attempt to send the write.
 static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
+/// The header with the idempotency key that `quorlite proxy` generates for a request that has none.
+static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
+
+/// The header with which `quorlite proxy` reports the [`Attempt`]. Its presence means that the proxy resends the request.
+pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
+
 /// Maximum length of an idempotency key.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
@@ -588,7 +595,8 @@ pub fn parse_idempotency_key(
     let since = headers
         .get(&KEY_SINCE_HEADER)
         .map(|value| value.to_str().unwrap_or_default());
-    let Some(value) = headers.get(&IDEMPOTENCY_KEY_HEADER) else {
+    let own_key = headers.get(&IDEMPOTENCY_KEY_HEADER);
+    let Some(value) = own_key.or_else(|| headers.get(&PROXY_KEY_HEADER)) else {
         return if since.is_some() {
             reject(SINCE_WITHOUT_KEY_MESSAGE)
         } else {
@@ -609,9 +617,21 @@ pub fn parse_idempotency_key(
         body_hash: body_hash(),
         since_index,
         sent_us: key_timestamp_ms(key).map_or(0, |ms| ms as i64 * 1000),
+        is_from_proxy: own_key.is_none(),
         ..ClientKey::default()
     });
     Ok(Some(IdempotencyKey { origin: Some(origin) }))
+}
+
+/// Starts an attempt of the request with the idempotency key `key`. Only the proxy reports that it sends a key for the
+/// first time. Any other request may have been sent before.
+pub fn start_keyed_request(headers: &HeaderMap, key: ClientKey) -> Box<KeyedRequest> {
+    let attempt = match headers.get(&ATTEMPT_HEADER).map(|value| value.as_bytes()) {
+        Some(b"first") if key.is_from_proxy => Attempt::First,
+        Some(b"resolve") if key.is_from_proxy => Attempt::Resolve,
+        _ => Attempt::Resend,
+    };
+    KeyedRequest::new(key, attempt)
 }
 
 /// Returns the Unix timestamp in milliseconds that is embedded in `key`, if `key` is a version 7 UUID or a ULID.

@@ -186,10 +186,6 @@ impl Body for Payload {
     }
 }
 
-/// The error code for an idempotency key that was reused with a different body. Unlike other rejected writes, which
-/// have status 200, this error has status 422.
-const KEY_REUSED_CODE: &str = "key_reused";
-
 /// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
 const WRITE_DISCARDED_CODE: &str = "write_discarded";
 
@@ -298,7 +294,7 @@ pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> Api
         ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);
-    if failure.code == KEY_REUSED_CODE {
+    if failure.code == service::KEY_REUSED {
         response.status = StatusCode::UNPROCESSABLE_ENTITY;
     }
     response

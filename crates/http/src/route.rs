@@ -201,6 +201,8 @@ pub async fn dispatch(
         timeout: params.timeout(),
         non_leader_policy: if params.has_flag("redirect") {
             NonLeaderPolicy::Redirect
+        } else if head.headers.contains_key(&crate::request::ATTEMPT_HEADER) {
+            NonLeaderPolicy::ForwardWithoutResend
         } else {
             NonLeaderPolicy::Forward
         },

@@ -18,6 +18,9 @@ pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 /// Error code for a retried write whose idempotency key may have expired. An earlier attempt may have taken effect.
 pub const KEY_EXPIRED: &str = "unknown";
 
+/// Error code for a write whose idempotency key was already used with a different request.
+pub const KEY_REUSED: &str = "key_reused";
+
 /// Error code for a write that took effect, but whose results are not available.
 pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
 

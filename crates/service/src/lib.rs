@@ -55,7 +55,7 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Sessions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, KEY_EXPIRED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
+pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
@@ -470,6 +470,9 @@ pub struct Caller {
 pub enum NonLeaderPolicy {
     /// Forwards the operation to the leader.
     Forward,
+    /// Like [`Self::Forward`], but does not resend SQL that got no response. The caller does that itself, and must be
+    /// able to count the attempts, because the SQL may be what crashed the leader.
+    ForwardWithoutResend,
     /// Returns the leader's URL to the caller in a [`FailureKind::Redirect`] error.
     Redirect,
 }

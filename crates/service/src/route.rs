@@ -244,6 +244,9 @@ impl Service {
         route_error: RouteError,
     ) -> Result<Served<OperationResponse>, Error> {
         let mut retry = RetryState::new(backend, Instant::now() + caller.timeout);
+        if caller.non_leader_policy == NonLeaderPolicy::ForwardWithoutResend {
+            retry.no_responses = NO_RESPONSES_MAX - 1;
+        }
         retry.record_leader_hint(&route_error);
         forwarded.credentials = caller.identity.credentials().cloned();
         let result = loop {
@@ -323,7 +326,7 @@ impl Service {
             return Ok(true);
         }
         match caller.non_leader_policy {
-            NonLeaderPolicy::Forward => Ok(false),
+            NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => Ok(false),
             NonLeaderPolicy::Redirect => Err(self.build_redirect_error(&leader, caller.timeout).await),
         }
     }
@@ -458,7 +461,7 @@ impl<'s> RetryState<'s> {
             let should_wait = self.no_response_error.is_some() || self.backend.node.expects_leader();
             if !should_wait || Instant::now() >= self.deadline {
                 let kind = match caller.non_leader_policy {
-                    NonLeaderPolicy::Forward => FailureKind::NoLeader,
+                    NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
                     NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
                 };
                 return Err(self.no_response_error.take().unwrap_or(kind.into()));

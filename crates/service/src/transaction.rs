@@ -240,6 +240,10 @@ pub struct TransactionStatements {
     /// The limit on the execution time of these statements, in microseconds; 0 selects the server's default.
     #[prost(uint64, tag = "20")]
     pub db_timeout_us: u64,
+    /// A number that increases with each request in the transaction, or 0 if the request is never resent. A repeated
+    /// number aborts the transaction, because the statements must not run twice and their results are not stored.
+    #[prost(uint64, tag = "25")]
+    pub number: u64,
 }
 
 impl TransactionStatements {
@@ -307,6 +311,8 @@ struct Session {
     /// `None` once the transaction has ended. Locked for the duration of each request.
     transaction: tokio::sync::Mutex<Option<InteractiveTransaction>>,
     last_used: Mutex<Instant>,
+    /// The highest [`TransactionStatements::number`] so far.
+    last_number: AtomicU64,
 }
 
 /// How a transaction ended.
@@ -425,6 +431,7 @@ impl Sessions {
         let session = Session {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
+            last_number: AtomicU64::new(0),
         };
         let mut table = self.lock_table();
         table.open.insert(id, Arc::new(session));
@@ -508,26 +515,16 @@ impl Service {
     pub async fn transact(
         &self,
         caller: &Caller,
-        token: TransactionToken,
-        statements: Vec<Statement>,
-        kind: RequestKind,
-        db_timeout_us: u64,
+        request: TransactionStatements,
     ) -> Result<Served<TransactionReply>, Error> {
-        authorize_token(caller, token)?;
-        crate::sql::check_pragmas(&statements)?;
+        authorize_token(caller, request.token)?;
+        crate::sql::check_pragmas(&request.statements)?;
         crate::sql::check_no_row_conditions(
-            &statements,
+            &request.statements,
             "row count conditions are not supported in an interactive transaction (check the row count and roll \
              back instead)",
         )?;
-        let statements = TransactionStatements {
-            token,
-            statements,
-            kind: kind.into(),
-            describe: None,
-            db_timeout_us,
-        };
-        self.transact_on_owner(caller, statements).await
+        self.transact_on_owner(caller, request).await
     }
 
     /// Describes `statement` against the schema that a transaction sees. Returns `None` if a reader can describe the
@@ -635,6 +632,7 @@ impl Service {
         };
         let abort = AbortTransaction {
             key: Some(token.commit_key()),
+            note: String::new(),
         };
         let mut forwarded = Operation::Abort(abort).into();
         let served = self.run(&caller, &mut forwarded, RowEncoder::default).await;
@@ -739,7 +737,11 @@ impl Service {
             return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
         };
         let mut reply = TransactionReply::default();
+        let last_number = session.last_number.fetch_max(request.number, Ordering::Relaxed);
         let ran = match &request.describe {
+            _ if (1..=last_number).contains(&request.number) => Err(aborted_error(
+                "the response to one of its statements was lost, so it was aborted and had no effect",
+            )),
             Some(statement) => match transaction.describe(statement.clone()).await {
                 Ok(described) => described.transpose().map_err(Error::from),
                 Err(error) => Err(error.into()),

@@ -545,7 +545,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         Some(CommandAction::Load(load)),
         Some(CommandAction::ChangeSettings(sample_settings_change())),
         Some(CommandAction::Transaction(sample_transaction())),
-        Some(CommandAction::Abort(AbortTransaction { key: None })),
+        Some(CommandAction::Abort(AbortTransaction::default())),
     ];
     actions.into_iter().map(Command::new)
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use command::error::SqlError;
-use command::request::{RequestKind, Statement, WriteReply};
+use command::request::{KeyOrigin, RequestKind, Statement, WriteReply};
 use command::rows::{CellRef, ResultEnd, RowSink};
 use hyper::{Method, StatusCode};
 use service::counters::{add, increment};
@@ -29,7 +29,7 @@ use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
 use crate::json::writer::{self, JsonWriter, Pretty};
-use crate::request::{ApiRequest, parse_idempotency_key};
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
 use crate::route::PathMatch::Prefix;
 use crate::route::{ApiRoute, json_route};
@@ -97,7 +97,7 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     sql.atomic = request.params.has_flag("transaction");
-    sql.key = None;
+    sql.key = sql.key.filter(|key| matches!(&key.origin, Some(KeyOrigin::Client(key)) if key.is_from_proxy));
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
@@ -116,7 +116,11 @@ async fn run_in_session(
     mut sql: SqlRequest,
 ) -> ApiResponse {
     let is_in_transaction = state.transaction().is_some();
-    if is_in_transaction && sql.key.is_some() {
+    let keyed = match sql.key.as_ref().and_then(|key| key.origin.as_ref()) {
+        Some(KeyOrigin::Client(key)) if key.is_from_proxy => Some(start_keyed_request(&request.headers, key.clone())),
+        _ => None,
+    };
+    if is_in_transaction && sql.key.is_some() && keyed.is_none() {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
     }
     let warnings = match is_in_transaction || transaction::has_session(request) {
@@ -149,6 +153,7 @@ async fn run_in_session(
         }
     };
     let mut session = Session::resume(request.service(), &request.caller, state);
+    session.keyed = keyed;
     let response = match session.run(kind, sql, make_encoder).await {
         Ok(served) => {
             let response = match served.response {

@@ -12,7 +12,7 @@ use command::request::Value;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use service::VERSION;
 use service::read::run_cpu_bound;
 
@@ -21,9 +21,9 @@ use crate::json::writer::{JsonWriter, Pretty};
 use crate::libsql::message::{
     self, Arguments, BASE64, CursorBody, ExecuteBody, HranaProtocolError, HranaStatement, SqlSource,
 };
-use crate::libsql::results::{HranaError, ResultFormat, ResultWriter, write_batch_result};
-use crate::libsql::stream::HranaStream;
-use crate::libsql::{JSON_CONTENT_TYPE, ok_response, protocol_error_response};
+use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
+use crate::libsql::stream::{HranaStream, StreamState};
+use crate::libsql::{JSON_CONTENT_TYPE, error_response, ok_response, protocol_error_response, read_keyed_body, stopped_response};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -47,9 +47,9 @@ pub fn version_response() -> ApiResponse {
 
 /// Handles `POST /`: runs the statements atomically and responds with plain JSON values.
 pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     if body.is_empty() {
         // libSQL clients never send an empty body, so treat this request like `GET /` and redirect to the web console.
@@ -63,12 +63,15 @@ pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
         Ok(statements) => statements,
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
-    let mut stream = HranaStream::new(request.service(), &request.caller);
+    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
     let results = stream.execute_atomically(statements).await;
     stream.close().await;
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     let results = match results {
         Ok(results) => results,
-        Err(error) => return statement_error_response(&error),
+        Err(error) => return error_response(StatusCode::BAD_REQUEST, &error),
     };
     match run_cpu_bound(results.len() as u64, || convert_to_plain_results(&results)) {
         Ok(plain) => ok_response(JSON_CONTENT_TYPE, plain),
@@ -78,51 +81,47 @@ pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
 
 /// Handles `/v1/execute`: runs one statement.
 pub async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let statement = match message::parse_message(&body).and_then(ExecuteBody::into_statement) {
         Ok(statement) => statement,
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
-    let mut stream = HranaStream::new(request.service(), &request.caller);
+    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
     let result = stream.execute(statement).await;
     stream.close().await;
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     match result {
         Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", result.as_slice(), b"}"].concat()),
-        Err(error) => statement_error_response(&error),
+        Err(error) => error_response(StatusCode::BAD_REQUEST, &error),
     }
 }
 
 /// Handles `/v1/batch`: runs a batch of conditional statements.
 pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let steps = match message::parse_message(&body).and_then(CursorBody::into_steps) {
         Ok(steps) => steps,
         Err(error) => return protocol_error_response(&error),
     };
     let mut results = ResultWriter::new(ResultFormat::Pipeline);
-    let mut stream = HranaStream::new(request.service(), &request.caller);
+    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
     stream.run_batch(steps, &mut results).await;
     stream.close().await;
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     let mut out = b"{\"result\":".to_vec();
     write_batch_result(&results, &mut out);
     out.push(b'}');
     ok_response(JSON_CONTENT_TYPE, out)
-}
-
-/// Returns the response for a failed statement. The message appears in both `error` and `message`, because different
-/// clients read different fields.
-fn statement_error_response(error: &HranaError) -> ApiResponse {
-    let body = json!({ "error": error.message, "message": error.message, "code": error.code });
-    ApiResponse {
-        status: StatusCode::BAD_REQUEST,
-        ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
-    }
 }
 
 impl PlainStatement {

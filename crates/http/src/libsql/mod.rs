@@ -18,17 +18,21 @@ mod stream;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use command::request::KeyOrigin;
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
 use hyper::{Method, StatusCode};
-use service::{Caller, MemoryReservation, Permission, ResponseBody};
+use service::session::KeyedRequest;
+use service::{Caller, Error, MemoryReservation, Permission, ResponseBody, WriteOutcome};
 use tokio::sync::mpsc;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::ApiState;
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::results::{HranaError, ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
-use crate::request::ApiRequest;
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::ApiResponse;
 use crate::route::PathMatch::Exactly;
 use crate::route::{ApiRoute, json_route, plain_route};
@@ -72,16 +76,27 @@ fn version_probe_response(version: &str) -> ApiResponse {
     )
 }
 
+/// Reads the body of a request, and starts an attempt of the request if it has an idempotency key.
+async fn read_keyed_body(request: &mut ApiRequest) -> Result<(Bytes, Option<Box<KeyedRequest>>), Box<ApiResponse>> {
+    let body = request.read_body().await.map_err(Box::new)?;
+    let key = parse_idempotency_key(&request.headers, || xxh3_64(&body))?;
+    let keyed = match key.and_then(|key| key.origin) {
+        Some(KeyOrigin::Client(key)) => Some(start_keyed_request(&request.headers, key)),
+        _ => None,
+    };
+    Ok((body, keyed))
+}
+
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
 /// later requests.
 async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let parsed = message::parse_message(&body).and_then(|message: PipelineBody<'_>| {
         let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.into_requests()?))
+        Ok((stream.with_key(keyed), message.into_requests()?))
     });
     let (mut stream, requests) = match parsed {
         Ok(parsed) => parsed,
@@ -109,6 +124,9 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         }
         out.push(b'}');
     }
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
     out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
     ok_response(JSON_CONTENT_TYPE, out)
@@ -116,24 +134,28 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
 
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
 async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let parsed = message::parse_message(&body).and_then(|message: CursorBody<'_>| {
         let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
         Ok((stream, message.into_steps()?))
     });
-    let (mut stream, steps) = match parsed {
+    let (stream, steps) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => return protocol_error_response(&error),
     };
     if stream.is_unchanged_by(&steps) {
         let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
-        return stream_cursor_response(state, caller, stream.into_state(), steps).await;
+        return stream_cursor_response(state, caller, stream.into_state(), keyed, steps).await;
     }
+    let mut stream = stream.with_key(keyed);
     let mut results = ResultWriter::new(ResultFormat::Cursor);
     stream.run_batch(steps, &mut results).await;
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     let mut lines = cursor_first_line(&stream);
     lines.append(&mut results.json);
     lines.extend_from_slice(CURSOR_LAST_LINE);
@@ -159,25 +181,29 @@ async fn stream_cursor_response(
     state: Arc<ApiState>,
     caller: Caller,
     stream: stream::StreamState,
+    keyed: Option<Box<KeyedRequest>>,
     steps: Vec<BatchStep>,
 ) -> ApiResponse {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
     let mut work = Box::pin(async move {
-        let mut stream = HranaStream::resume(&state.service, &caller, stream);
+        let mut stream = HranaStream::resume(&state.service, &caller, stream).with_key(keyed);
         results.json = cursor_first_line(&stream);
         stream.run_batch(steps, &mut results).await;
         results.json.extend_from_slice(CURSOR_LAST_LINE);
-        results.json
+        (stream.finish().await, results.json)
     });
     // If the batch finishes before the first chunk is full, send a complete body instead of streaming.
     let first = tokio::select! {
         biased;
-        body = &mut work => return ok_response(CURSOR_CONTENT_TYPE, body),
+        (finished, body) = &mut work => {
+            return finished.map_or_else(stopped_response, |()| ok_response(CURSOR_CONTENT_TYPE, body));
+        }
         first = chunks.recv() => first,
     };
     tokio::spawn(async move {
-        let rest = work.await;
+        // It is too late to change the status. Each failed step has its error in the body.
+        let (_, rest) = work.await;
         // Sending fails only if the client has disconnected, so the error can be ignored.
         sender.send(Ok(rest.into())).await.ok();
     });
@@ -196,13 +222,27 @@ fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
     }
 }
 
-/// Returns the response for a protocol violation. The message appears in both `error` and `message`, because different
-/// clients read different fields.
+/// Returns the response for a protocol violation.
 fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse {
-    let text = error.to_string();
-    let body = serde_json::json!({ "error": text, "message": text, "code": "HRANA_PROTO_ERROR" });
+    error_response(StatusCode::BAD_REQUEST, &HranaError::new("HRANA_PROTO_ERROR", error.to_string()))
+}
+
+/// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 and 503 mean
+/// that resending the request continues it, and 503 also means that this attempt had no effect.
+fn stopped_response(error: Error) -> ApiResponse {
+    match error.outcome() {
+        WriteOutcome::NotAppended => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into()),
+        WriteOutcome::Unknown => error_response(StatusCode::BAD_GATEWAY, &error.into()),
+        WriteOutcome::Rejected => error_response(StatusCode::UNPROCESSABLE_ENTITY, &error.into()),
+    }
+}
+
+/// Returns the response for a request that failed as a whole. The message appears in both `error` and `message`,
+/// because different clients read different fields.
+fn error_response(status: StatusCode, error: &HranaError) -> ApiResponse {
+    let body = serde_json::json!({ "error": error.message, "message": error.message, "code": error.code });
     ApiResponse {
-        status: StatusCode::BAD_REQUEST,
+        status,
         ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
     }
 }

@@ -166,7 +166,7 @@ impl From<Error> for HranaError {
             // The transaction definitely had no effect and can be retried.
             FailureKind::TransactionConflict => "SQLITE_BUSY",
             FailureKind::TransactionAborted => "TRANSACTION_TIMEOUT",
-            FailureKind::Unknown => "TRANSACTION_UNKNOWN",
+            FailureKind::Unknown | FailureKind::Conflict => "TRANSACTION_UNKNOWN",
             _ => "SQLITE_UNKNOWN",
         };
         Self::new(code, error.to_string())

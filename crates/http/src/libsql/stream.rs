@@ -13,8 +13,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use command::request::{ReadLevel, RequestKind, Statement};
 use command::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
-use service::session::{Session, SessionState, SqlResponse};
-use service::{Caller, MemoryReservation, ReadConsistency, Service, SqlRequest};
+use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
+use service::{Caller, Error, MemoryReservation, ReadConsistency, Service, SqlRequest};
 use sql::{BeginMode, Control, Setting, StatementKind};
 
 use crate::json::writer::push_string;
@@ -33,6 +33,8 @@ pub struct HranaStream<'r> {
     session: Session<'r>,
     stored_sql: BTreeMap<i32, String>,
     is_closed: bool,
+    /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
+    request_position: u64,
 }
 
 /// The state of a stream between requests.
@@ -72,17 +74,13 @@ impl StreamState {
 }
 
 impl<'r> HranaStream<'r> {
-    /// Opens a new stream.
-    pub fn new(service: &'r Service, caller: &'r Caller) -> Self {
-        Self::resume(service, caller, StreamState::default())
-    }
-
     /// Resumes a stream from its state.
     pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState) -> Self {
         Self {
             session: Session::resume(service, caller, state.session),
             stored_sql: state.stored_sql,
             is_closed: false,
+            request_position: 0,
         }
     }
 
@@ -91,6 +89,17 @@ impl<'r> HranaStream<'r> {
         let state = baton.map_or_else(|| Some(StreamState::default()), StreamState::from_baton);
         let invalid = || HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned());
         Ok(Self::resume(service, caller, state.ok_or_else(invalid)?))
+    }
+
+    /// Makes the HTTP request safe to resend, if it has an idempotency key. The caller must call [`Self::finish`].
+    pub fn with_key(mut self, keyed: Option<Box<KeyedRequest>>) -> Self {
+        self.session.keyed = keyed;
+        self
+    }
+
+    /// Ends the HTTP request. See [`Session::finish_keyed_request`] for the errors.
+    pub async fn finish(&mut self) -> Result<(), Error> {
+        self.session.finish_keyed_request().await
     }
 
     /// Returns the baton for the next request; `None` once the stream is closed.
@@ -128,6 +137,8 @@ impl<'r> HranaStream<'r> {
 
     /// Runs a request and appends its response to `out`. On error, `out` is unchanged.
     pub async fn handle_request(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), HranaError> {
+        self.request_position = self.request_position.wrapping_add(1 << 32);
+        self.session.set_position(self.request_position);
         let start = out.len();
         out.extend_from_slice(format!("{{\"type\":\"{}\"", request.name()).as_bytes());
         let result = self.write_response_fields(request, out).await;
@@ -154,7 +165,12 @@ impl<'r> HranaStream<'r> {
             }
             StreamRequest::Sequence(text) => {
                 for statement in sql::split_statements(&self.resolve_sql(text)?) {
-                    self.run_one(ClassifiedStatement::new(statement)).await?;
+                    let mut results = ResultWriter::new(ResultFormat::Pipeline);
+                    let outcome = self.run_group(vec![ClassifiedStatement::new(statement)], &mut results).await;
+                    // A sequence returns no rows, so it continues even if a statement's rows are unavailable.
+                    if !matches!(outcome, GroupOutcome::Applied) {
+                        results.into_json()?;
+                    }
                 }
             }
             StreamRequest::Describe(text) => self.describe(&self.resolve_sql(text)?, out).await?,
@@ -255,6 +271,7 @@ impl<'r> HranaStream<'r> {
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
+            self.session.set_position(self.request_position + index as u64);
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 steps.next();
@@ -331,7 +348,7 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Describes the first statement of `text`.
-    async fn describe(&self, text: &str, out: &mut Vec<u8>) -> Result<(), HranaError> {
+    async fn describe(&mut self, text: &str, out: &mut Vec<u8>) -> Result<(), HranaError> {
         let first = ClassifiedStatement::new(sql::split_statements(text).next().unwrap_or_default());
         let described = self.session.describe(&first.statement.sql).await;
         let description = described.map_err(HranaError::from_failed_prepare)?;

@@ -18,6 +18,7 @@
 //!   be committed individually.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
 
+mod keyed;
 mod state;
 
 use command::error::SqlError;
@@ -28,9 +29,10 @@ use command::request::{
 use sql::{BeginMode, Control, Setting, StatementKind};
 
 use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
-use crate::transaction::{BeginTransaction, TransactionReply, TransactionToken};
+use crate::transaction::{BeginTransaction, TransactionReply, TransactionStatements, TransactionToken};
 use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
 
+pub use self::keyed::{Attempt, KeyedRequest};
 pub use self::state::SessionState;
 
 const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the end of its transaction; run BEGIN before you create it, and COMMIT after \
@@ -38,6 +40,8 @@ const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
+const COMMITTED_EARLIER_MESSAGE: &str =
+    "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
 
@@ -49,6 +53,8 @@ pub struct Session<'r> {
     pub state: SessionState,
     /// Whether the client sends no further requests, in which case it can use TEMP objects without BEGIN.
     pub is_last_request: bool,
+    /// If set, the request that is being handled can be resent without applying any of its writes twice.
+    pub keyed: Option<Box<KeyedRequest>>,
 }
 
 /// The results of a request.
@@ -71,6 +77,28 @@ impl<'r> Session<'r> {
             caller,
             state,
             is_last_request: false,
+            keyed: None,
+        }
+    }
+
+    /// Sets the position of the next statement within a [`KeyedRequest`]. Each call of [`Self::run`] adds one to the
+    /// position. A front end that skips statements must set it, so that a statement's position never varies.
+    pub fn set_position(&mut self, position: u64) {
+        if let Some(keyed) = &mut self.keyed {
+            keyed.position = position;
+        }
+    }
+
+    /// Ends a [`KeyedRequest`] that may have run several statements. Does nothing for other requests.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the results of the statements must not be sent to the client. Unless [`Error::outcome`] is
+    /// `Rejected`, resending the request with the same key continues it.
+    pub async fn finish_keyed_request(&mut self) -> Result<(), Error> {
+        match &mut self.keyed {
+            Some(keyed) => Box::pin(keyed.finish(self.service, self.caller)).await,
+            None => Ok(()),
         }
     }
 
@@ -89,11 +117,22 @@ impl<'r> Session<'r> {
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        if self.state.context.is_none() && self.state.transaction.is_none() {
-            return self.send(kind, sql, encoder).await;
+        if let Some(error) = self.keyed.as_ref().and_then(|keyed| keyed.stopped_by.clone()) {
+            return Err(error);
         }
-        // Box this future, so that it does not enlarge the future of a request that has no session state.
-        Box::pin(self.run_with_state(kind, sql, encoder)).await
+        let served = if self.state.context.is_none() && self.state.transaction.is_none() {
+            self.send(kind, sql, encoder).await
+        } else {
+            // Box this future, so that it does not enlarge the future of a request that has no session state.
+            Box::pin(self.run_with_state(kind, sql, encoder)).await
+        };
+        if let Some(keyed) = &mut self.keyed {
+            keyed.position += 1;
+            if let Err(error) = &served {
+                keyed.stop_if_temporary(error);
+            }
+        }
+        served
     }
 
     async fn run_with_state<E: ResultEncoder>(
@@ -156,7 +195,15 @@ impl<'r> Session<'r> {
     /// # Errors
     ///
     /// Returns [`FailureKind::Rejected`] with SQLite's error if the statement cannot be prepared.
-    pub async fn describe(&self, text: &str) -> Result<StatementDescription, Error> {
+    pub async fn describe(&mut self, text: &str) -> Result<StatementDescription, Error> {
+        let described = self.describe_first_statement(text).await;
+        if let (Some(keyed), Err(error)) = (&mut self.keyed, &described) {
+            keyed.stop_if_temporary(error);
+        }
+        described
+    }
+
+    async fn describe_first_statement(&self, text: &str) -> Result<StatementDescription, Error> {
         if self.caller.identity.tables().is_some() {
             let text = "users restricted to specific tables cannot describe statements";
             return Err(Error::new(FailureKind::Unauthorized, text));
@@ -186,13 +233,16 @@ impl<'r> Session<'r> {
 
     /// Runs statements outside an interactive transaction.
     async fn send<E: ResultEncoder>(
-        &self,
+        &mut self,
         kind: RequestKind,
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
         sql.session = self.state.context;
-        let served = self.service.run_statements(self.caller, kind, sql, encoder).await?;
+        let served = match &mut self.keyed {
+            Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
+            None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
+        };
         served.try_map(|response| match response {
             OperationResponse::Reply(reply) => Ok(SqlResponse::Reply(reply)),
             OperationResponse::Body(body) => Ok(SqlResponse::Rows(body)),
@@ -281,7 +331,20 @@ impl<'r> Session<'r> {
             ..BeginTransaction::new(mode.into())
         };
         let served = self.service.begin(self.caller, begin).await?;
-        self.state.transaction = served.response.token;
+        let mut token = served.response.token;
+        if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
+            keyed.is_committed = false;
+            keyed.unclaimed_begin = (mode != BeginMode::ReadOnly).then_some(keyed.position);
+            // A first attempt waits until COMMIT, because most transactions do not end in the request that began them.
+            if keyed.attempt != Attempt::First
+                && let Some(committed) = keyed.claim_transaction(self.service, self.caller, own).await?
+            {
+                self.service.rollback(self.caller, own).await.ok();
+                (keyed.is_committed, keyed.has_effects) = (true, true);
+                token = Some(committed);
+            }
+        }
+        self.state.transaction = token;
         self.state.has_unsent_settings = true;
         Ok(succeeded(0, served.served_by))
     }
@@ -314,6 +377,9 @@ impl<'r> Session<'r> {
         if self.state.is_aborted {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
+        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) {
+            return Ok(committed_earlier());
+        }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
         // transaction's snapshot.
         let settings = match self.state.has_unsent_settings {
@@ -322,10 +388,26 @@ impl<'r> Session<'r> {
         };
         let settings_count = settings.len();
         let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();
-        let ran = self
-            .service
-            .transact(self.caller, token, statements, kind, sql.db_timeout_us)
-            .await;
+        self.state.statement_number = self.state.statement_number.saturating_add(1);
+        let request = TransactionStatements {
+            token,
+            statements,
+            kind: kind.into(),
+            describe: None,
+            db_timeout_us: sql.db_timeout_us,
+            number: self.keyed.as_ref().map_or(0, |_| self.state.statement_number),
+        };
+        let ran = self.service.transact(self.caller, request).await;
+        if let (Some(keyed), Err(FailureKind::TransactionCommitted)) =
+            (&mut self.keyed, ran.as_ref().map_err(Error::kind))
+        {
+            // Another attempt has reached COMMIT. The remaining statements must not run in autocommit mode.
+            if keyed.attempt == Attempt::First {
+                return Err(keyed.stop_diverged());
+            }
+            (keyed.is_committed, keyed.has_effects) = (true, true);
+            return Ok(committed_earlier());
+        }
         let served = ran.inspect_err(|error| match error.kind() {
             FailureKind::TransactionCommitted => self.state.set_transaction(None),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
@@ -348,6 +430,15 @@ impl<'r> Session<'r> {
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
+        if let Some(keyed) = self.keyed.as_mut().filter(|_| !self.state.is_aborted) {
+            if keyed.is_committed {
+                self.state.set_transaction(None);
+                return Ok(succeeded(0, None));
+            }
+            // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
+            keyed.claim_transaction(self.service, self.caller, token).await?;
+            keyed.has_effects = true;
+        }
         let committed = if self.state.is_aborted {
             self.close().await;
             Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
@@ -405,6 +496,14 @@ fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
     };
     let response = SqlResponse::Reply(reply);
     Served { response, served_by }
+}
+
+/// Returns the response to a statement whose transaction was committed by an earlier attempt of the same request.
+fn committed_earlier() -> Served<SqlResponse> {
+    Served {
+        response: SqlResponse::Reply(WriteReply::failed(COMMITTED_EARLIER_MESSAGE, REPLY_NOT_KEPT)),
+        served_by: None,
+    }
 }
 
 /// Returns the response to a statement that the session rejected.

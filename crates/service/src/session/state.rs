@@ -48,6 +48,9 @@ pub struct SessionState {
     /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
     #[prost(uint64, tag = "7")]
     pub(super) db_timeout_ms: u64,
+    /// The number of times that statements were sent to the open transaction.
+    #[prost(uint64, tag = "15")]
+    pub(super) statement_number: u64,
 }
 
 impl SessionState {
@@ -70,6 +73,7 @@ impl SessionState {
         self.transaction = token;
         if token.is_none() {
             self.savepoints.clear();
+            self.statement_number = 0;
             (self.has_unsent_settings, self.is_aborted) = (false, false);
         }
     }

@@ -47,10 +47,13 @@ impl Client {
 
     /// Runs one statement in a transaction, and returns its result.
     async fn run_statement(&self, token: TransactionToken, sql: &str) -> Result<StatementResult, Error> {
-        let statements = vec![Statement::new(sql)];
-        let ran = self
-            .service()
-            .transact(&self.caller, token, statements, RequestKind::Request, 0);
+        let request = TransactionStatements {
+            token,
+            statements: vec![Statement::new(sql)],
+            kind: RequestKind::Request.into(),
+            ..TransactionStatements::default()
+        };
+        let ran = self.service().transact(&self.caller, request);
         ran.await.map(|served| served.response.results[0].clone())
     }
 

@@ -56,11 +56,10 @@ impl Applier {
     pub(super) fn apply_abort(&mut self, entry: &Entry, abort: &AbortTransaction) -> Result<EntryOutcome, Error> {
         let reply = match self.lookup_key(entry, abort.key.as_ref())? {
             KeyLookup::Resolved(reply) => reply,
-            KeyLookup::New => self.store_outcome(
-                entry,
-                abort.key.as_ref(),
-                WriteReply::failed(ABORTED_MESSAGE, ABORTED_CODE),
-            )?,
+            KeyLookup::New => {
+                let message = if abort.note.is_empty() { ABORTED_MESSAGE } else { &abort.note };
+                self.store_outcome(entry, abort.key.as_ref(), WriteReply::failed(message, ABORTED_CODE))?
+            }
         };
         Ok(EntryOutcome::Applied(reply))
     }

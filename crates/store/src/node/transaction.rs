@@ -185,15 +185,15 @@ impl Node {
         key: IdempotencyKey,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
-        Box::pin(async move { to_commit_outcome(self.resolve_key(key, timeout).await) })
+        let abort = AbortTransaction { key: Some(key), note: String::new() };
+        Box::pin(async move { to_commit_outcome(self.resolve_key(abort, timeout).await) })
     }
 
-    /// Returns the stored reply of the write with the idempotency key `key` (leader only). If there is none, makes sure
-    /// that such a write never takes effect, and returns a reply with the code [`ABORTED_CODE`].
-    pub fn resolve_key(&self, mut key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        self.set_key_limits(Some(&mut key));
-        let abort = CommandAction::Abort(AbortTransaction { key: Some(key) });
-        self.propose(Command::new(Some(abort)), timeout)
+    /// Returns the stored reply of the write with the idempotency key of `abort` (leader only). If there is none, makes
+    /// sure that such a write never takes effect, and returns a reply with the code [`ABORTED_CODE`].
+    pub fn resolve_key(&self, mut abort: AbortTransaction, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+        self.set_key_limits(abort.key.as_mut());
+        self.propose(Command::new(Some(CommandAction::Abort(abort))), timeout)
     }
 
     /// Returns the maximum number of open transactions on this node.

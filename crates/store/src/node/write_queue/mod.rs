@@ -354,8 +354,8 @@ impl Node {
     /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
     /// toward `deadline`.
     ///
-    /// Dropping the future cancels the command, unless it has a client's idempotency key. Such a client is expected to
-    /// retry, and then receives the stored reply.
+    /// Dropping the future cancels the command, unless it has a client's own idempotency key. Such a client is expected
+    /// to retry, and then receives the stored reply.
     pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
         let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
         let bytes = command_size(&command);
@@ -368,7 +368,8 @@ impl Node {
             id: queue.next_id(),
         };
         let origin = command.key().and_then(|key| key.origin.as_ref());
-        let mut cancel = CancelOnDrop((!matches!(origin, Some(KeyOrigin::Client(_)))).then_some((queue, ticket)));
+        let has_own_key = matches!(origin, Some(KeyOrigin::Client(key)) if !key.is_from_proxy);
+        let mut cancel = CancelOnDrop((!has_own_key).then_some((queue, ticket)));
         let (completion, mut completed) = oneshot::channel();
         let request = Request {
             command,

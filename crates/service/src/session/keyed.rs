@@ -1,0 +1,244 @@
+//! Applies each write of a resent request only once, even if the request contains several independent writes.
+//!
+//! A libSQL pipeline is a small program: its writes commit separately, and a condition can skip a write depending on an
+//! earlier result. After a failover, `quorlite proxy` resends the whole pipeline with the same idempotency key, and the
+//! earlier attempt may still be running, e.g. on a node that was frozen. All attempts therefore agree on one sequence
+//! of writes through the log. The n-th write uses the key `KEY #n`, which is stored with the write's position in the
+//! request.
+//!
+//! ```text
+//!             KEY #0          KEY #1             KEY #2
+//!  attempt 1  INSERT: runs    (node freezes)                  … wakes up, and receives the stored replies
+//!  attempt 2  stored reply    UPDATE: runs       end marker
+//! ```
+//!
+//! * An attempt that finds a key stored with another position has taken a different branch, e.g. because a SELECT
+//!   failed in only one attempt. It stops, and the outcome of the request is unknown.
+//! * A resent request ends by storing the next key as an end marker, so that an earlier attempt cannot later apply a
+//!   write that the client saw skipped.
+//! * Each attempt that runs BEGIN gets its own transaction. Only the transaction whose token is stored under the next
+//!   key may commit. A later attempt rolls that transaction back, or skips its own copy if it has committed.
+//! * The owner of a transaction that an earlier request began detects a repeated statement by its
+//!   [number](crate::transaction::TransactionStatements::number), and aborts the transaction.
+//! * A temporary failure, such as a leader election, stops the request, so that no later statement depends on it.
+
+use auth::Permission;
+use command::entry::AbortTransaction;
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, WriteReply};
+use command::rows::RowEncoder;
+use store::error::WriteOutcome;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::read::ResultEncoder;
+use crate::sql::{into_reply, is_aborted};
+use crate::transaction::TransactionToken;
+use crate::{
+    Caller, Error, FailureKind, KEY_EXPIRED, KEY_REUSED, Operation, OperationResponse, Served, Service, SqlRequest,
+};
+
+/// The position that the end marker is stored with.
+const END_POSITION: u64 = u64::MAX;
+
+const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key has expired, or was already used for \
+     different statements; check the data before you retry";
+const NOT_RESENT_MESSAGE: &str =
+    "the request was not executed again, because a node failed during each of two attempts to execute it";
+
+/// Which attempt to send a request this is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Attempt {
+    /// No earlier attempt has had any effect, or ever will.
+    First,
+    /// An earlier attempt may have had an effect, and may still be running.
+    Resend,
+    /// Like [`Self::Resend`], but the request may be what crashed the nodes, so only stored replies are returned.
+    Resolve,
+}
+
+/// The progress of one attempt of a request that has an idempotency key.
+#[derive(Debug)]
+pub struct KeyedRequest {
+    key: ClientKey,
+    pub(super) attempt: Attempt,
+    /// Identifies the next statement within the request, in the same way in every attempt.
+    pub(super) position: u64,
+    /// The number of derived keys that are stored.
+    keys_used: u64,
+    /// The position of the BEGIN of the open transaction, if this attempt ran that BEGIN and has not stored the token.
+    pub(super) unclaimed_begin: Option<u64>,
+    /// Whether an earlier attempt has already committed the open transaction.
+    pub(super) is_committed: bool,
+    /// Whether a write or COMMIT of this request may have been applied.
+    pub(super) has_effects: bool,
+    /// The error that stopped the request.
+    pub(super) stopped_by: Option<Error>,
+}
+
+impl KeyedRequest {
+    /// Starts an attempt of the request whose idempotency key is `key`.
+    pub fn new(key: ClientKey, attempt: Attempt) -> Box<Self> {
+        Box::new(Self {
+            key,
+            attempt,
+            position: 0,
+            keys_used: 0,
+            unclaimed_begin: None,
+            is_committed: false,
+            has_effects: false,
+            stopped_by: None,
+        })
+    }
+
+    /// Stops the request, and returns `error`.
+    pub(super) fn stop(&mut self, error: Error) -> Error {
+        self.stopped_by.get_or_insert_with(|| error.clone());
+        error
+    }
+
+    /// Stops the request if another attempt, possibly on another node, could avoid `error`.
+    pub(super) fn stop_if_temporary(&mut self, error: &Error) {
+        if error.outcome() != WriteOutcome::Rejected && error.kind() != FailureKind::DiskFull {
+            self.stop(error.clone());
+        }
+    }
+
+    /// Stops the request because its attempts disagree.
+    pub(super) fn stop_diverged(&mut self) -> Error {
+        self.stop(Error::new(FailureKind::Conflict, DIVERGED_MESSAGE))
+    }
+
+    /// Stops an [`Attempt::Resolve`] at a statement that has no stored reply.
+    fn stop_unresolved(&mut self) -> Error {
+        let text = format!("{NOT_RESENT_MESSAGE}; it may have been partly applied");
+        self.stop(Error::new(FailureKind::Conflict, text))
+    }
+
+    /// Returns the next derived key. It contains a space, so it differs from every key that a client can send.
+    fn next_key(&self, position: u64) -> IdempotencyKey {
+        let key = ClientKey {
+            key: format!("{} #{}", self.key.key, self.keys_used),
+            body_hash: xxh3_64_with_seed(&position.to_le_bytes(), self.key.body_hash),
+            ..self.key
+        };
+        IdempotencyKey {
+            origin: Some(KeyOrigin::Client(key)),
+        }
+    }
+
+    /// Runs statements outside a transaction, like [`Service::run_statements`].
+    pub(super) async fn run_statements<E: ResultEncoder>(
+        &mut self,
+        service: &Service,
+        caller: &Caller,
+        kind: RequestKind,
+        mut sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<OperationResponse>, Error> {
+        let key = (kind != RequestKind::Query).then(|| self.next_key(self.position));
+        let served = match (self.attempt, key) {
+            (Attempt::First | Attempt::Resend, key) => {
+                sql.key = key;
+                service.run_statements(caller, kind, sql, encoder).await?
+            }
+            (Attempt::Resolve, None) => return Err(self.stop_unresolved()),
+            (Attempt::Resolve, Some(key)) => match service.resolve_write(caller, key).await? {
+                Some(reply) => Served {
+                    response: OperationResponse::Reply(reply),
+                    served_by: None,
+                },
+                None if self.has_effects => return Err(self.stop_unresolved()),
+                None => {
+                    let text = format!("{NOT_RESENT_MESSAGE}; it had no effect");
+                    return Err(self.stop(Error::new(FailureKind::WriteDiscarded, text)));
+                }
+            },
+        };
+        match &served.response {
+            OperationResponse::Reply(reply) if is_key_unusable(reply) || is_aborted(reply) => {
+                self.stop_diverged();
+            }
+            // A write that never reached the log, e.g. because it timed out, leaves its key to the next write.
+            OperationResponse::Reply(reply) if reply.index > 0 => {
+                self.keys_used += 1;
+                self.has_effects = true;
+            }
+            _ => {}
+        }
+        Ok(served)
+    }
+
+    /// Obtains the right to commit `token`, if this attempt began the transaction and has not done so yet. Returns the
+    /// token of another attempt's transaction if that transaction has already committed. Any error stops the request.
+    pub(super) async fn claim_transaction(
+        &mut self,
+        service: &Service,
+        caller: &Caller,
+        token: TransactionToken,
+    ) -> Result<Option<TransactionToken>, Error> {
+        let Some(position) = self.unclaimed_begin.take() else {
+            return Ok(None);
+        };
+        loop {
+            let stored = self.store_marker(service, caller, position, token.to_string()).await?;
+            let claimant = match stored.parse::<TransactionToken>() {
+                Ok(claimant) if claimant == token && self.attempt == Attempt::Resolve => {
+                    return Err(self.stop_unresolved());
+                }
+                Ok(claimant) if claimant == token => return Ok(None),
+                // A first attempt that finds another attempt's token has been abandoned by its client.
+                Ok(claimant) if self.attempt != Attempt::First => claimant,
+                Ok(_) | Err(_) => return Err(self.stop_diverged()),
+            };
+            match service.rollback(caller, claimant).await {
+                Ok(_) => {}
+                Err(error) if error.kind() == FailureKind::TransactionCommitted => return Ok(Some(claimant)),
+                Err(error) => return Err(self.stop(error)),
+            }
+        }
+    }
+
+    /// Ends the attempt. See [`super::Session::finish_keyed_request`].
+    pub(super) async fn finish(&mut self, service: &Service, caller: &Caller) -> Result<(), Error> {
+        let may_write = caller.identity.has_permission(Permission::Execute);
+        if self.stopped_by.is_none() && self.attempt != Attempt::First && may_write {
+            // An error is recorded in `stopped_by`.
+            let _ = self.store_marker(service, caller, END_POSITION, String::new()).await;
+        }
+        match self.stopped_by.take() {
+            Some(error) if self.has_effects && error.outcome() == WriteOutcome::NotAppended => Err(Error::new(
+                FailureKind::Unknown,
+                format!("the request was only partly applied: {error}"),
+            )),
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
+    }
+
+    /// Stores `note` under the next key without changing any data. Returns the note that the key is stored with, which
+    /// differs if another attempt came first. Any error stops the request.
+    async fn store_marker(
+        &mut self,
+        service: &Service,
+        caller: &Caller,
+        position: u64,
+        note: String,
+    ) -> Result<String, Error> {
+        let key = Some(self.next_key(position));
+        let mut forwarded = Operation::Resolve(AbortTransaction { key, note }).into();
+        let served = service.run(caller, &mut forwarded, RowEncoder::default).await;
+        let reply = served.and_then(|served| into_reply(served.response));
+        match reply.map_err(|error| self.stop(error))? {
+            reply if is_aborted(&reply) => {
+                self.keys_used += 1;
+                Ok(reply.error.unwrap_or_default().message)
+            }
+            _ => Err(self.stop_diverged()),
+        }
+    }
+}
+
+/// Returns whether the write was skipped because its key has expired or belongs to a different write.
+fn is_key_unusable(reply: &WriteReply) -> bool {
+    let code = reply.error.as_ref().map(|failure| failure.code.as_str());
+    matches!(code, Some(KEY_EXPIRED | KEY_REUSED))
+}
