@@ -1,7 +1,19 @@
 //! An HTTP client for a cluster, shared by the shell, `quorlite proxy`, `quorlite run` and `quorlite bench`.
+//!
+//! ```text
+//!  ClientSettings ──► NodePool: discovers the nodes, and selects the node for the next attempt
+//!                        ▲                        │
+//!                        └─ fail over ◄─ Retry: decides whether another attempt is safe, and when to make it
+//! ```
 
+mod connection;
+mod nodes;
+mod retry;
 mod settings;
 
+pub use crate::connection::Connection;
+pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
+pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError};
 pub use crate::settings::{
     ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError, split_host_port,
 };

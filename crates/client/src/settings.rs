@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use reqwest::{Certificate, Identity, NoProxy, Proxy, RequestBuilder};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use reqwest::{Certificate, Identity, NoProxy, Proxy};
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +25,7 @@ pub struct ClientSettings {
     pub tls: ClientTlsOptions,
 }
 
-/// The value of the `Authorization` header.
+/// How a client authenticates.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Credentials {
     /// HTTP Basic authentication.
@@ -39,11 +40,13 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// Adds the credentials to `request`.
-    pub fn authorize(&self, request: RequestBuilder) -> RequestBuilder {
+    /// Returns the value of the `Authorization` header.
+    pub(crate) fn header_value(&self) -> String {
         match self {
-            Credentials::Password { user, password } => request.basic_auth(user, Some(password)),
-            Credentials::Token(token) => request.bearer_auth(token),
+            Credentials::Password { user, password } => {
+                format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
+            }
+            Credentials::Token(token) => format!("Bearer {token}"),
         }
     }
 }
@@ -190,7 +193,7 @@ impl ClientSettings {
     /// # Errors
     ///
     /// Fails if a certificate, a key or a proxy variable is unusable.
-    pub fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
+    pub(crate) fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
         let builder = self.tls.create_client_builder(self.endpoints.scheme)?;
         let built = builder.connect_timeout(connect_timeout).build();
         built.map_err(|error| SettingsError(format!("could not create the HTTP client: {}", root_cause(&error))))
@@ -253,7 +256,7 @@ fn invalid_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SettingsEr
 }
 
 /// Returns the message of the root cause, because the outer errors only describe library internals.
-pub fn root_cause(mut error: &dyn std::error::Error) -> String {
+pub(crate) fn root_cause(mut error: &dyn std::error::Error) -> String {
     while let Some(source) = error.source() {
         error = source;
     }

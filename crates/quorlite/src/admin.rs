@@ -14,9 +14,7 @@ use crate::client::options::{
     self, ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG,
     PASSWORD_FILE_FLAG, PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_endpoints,
 };
-use crate::client::{
-    ApiClient, ClientError, MEMBERS_PATH, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload, parse_members,
-};
+use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 
 #[cfg(test)]
 mod tests;
@@ -80,12 +78,7 @@ pub fn run_rolling_restart_command(args: &[String]) -> anyhow::Result<ExitCode> 
         return Err(Error::Usage(text.to_owned()).into());
     };
     let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let urls = endpoints
-        .hosts
-        .iter()
-        .map(|host| format!("{}://{host}", endpoints.scheme.name()));
-    let mut cluster = RollingRestart {
-        urls: urls.collect(),
+    let cluster = RollingRestart {
         client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
         timeout: arguments.duration("timeout")?.unwrap_or(READY_TIMEOUT_DEFAULT),
     };
@@ -95,13 +88,11 @@ pub fn run_rolling_restart_command(args: &[String]) -> anyhow::Result<ExitCode> 
 
 struct RollingRestart {
     client: ApiClient,
-    /// Last known node URLs. Any reachable node can report the membership.
-    urls: Vec<String>,
     timeout: Duration,
 }
 
 impl RollingRestart {
-    fn restart_all_nodes(&mut self, command: &str) -> anyhow::Result<()> {
+    fn restart_all_nodes(&self, command: &str) -> anyhow::Result<()> {
         let mut members = self.wait_until_healthy()?;
         let voters = members.iter().filter(|member| member.voter).count();
         if voters < 3 {
@@ -189,11 +180,11 @@ impl RollingRestart {
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
     /// Prints the reason for waiting whenever that reason changes.
-    fn wait_until_healthy(&mut self) -> anyhow::Result<Vec<Member>> {
+    fn wait_until_healthy(&self) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();
         loop {
-            let problem = match self.fetch_members() {
+            let problem = match self.client.fetch_members() {
                 Ok(members) => match self.find_restart_blocker(&members) {
                     None => return Ok(members),
                     Some(problem) => problem,
@@ -210,32 +201,6 @@ impl RollingRestart {
             }
             self.client.sleep(POLL_INTERVAL)?;
         }
-    }
-
-    /// Fetches the members from the first node that responds.
-    fn fetch_members(&mut self) -> Result<Vec<Member>, ClientError> {
-        let mut last_error = ClientError::NoHostAvailable;
-        for url in self.urls.clone() {
-            let url = format!("{url}/{MEMBERS_PATH}");
-            let body = self
-                .client
-                .send(&OutgoingRequest::get(&url))
-                .and_then(|response| response.error_for_status()?.text());
-            match body {
-                Ok(body) => {
-                    let members = parse_members(body.as_bytes()).map_err(ClientError::Json)?;
-                    let urls = members.iter().map(|member| member.api_addr.clone());
-                    let urls: Vec<String> = urls.filter(|url| !url.is_empty()).collect();
-                    if !urls.is_empty() {
-                        self.urls = urls;
-                    }
-                    return Ok(members);
-                }
-                Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error),
-                Err(error) => last_error = error,
-            }
-        }
-        Err(last_error)
     }
 
     /// Returns the reason why it is unsafe to restart a node now, if any.

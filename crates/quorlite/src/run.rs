@@ -9,9 +9,9 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
+use std::time::Duration;
 
-use client::Endpoints;
+use client::{Endpoints, NodePool};
 
 use crate::Error;
 use crate::arguments::{CliArgs, CliFlag, format_help};
@@ -106,6 +106,8 @@ const SUBCOMMANDS: &[(&str, &[&str])] = &[
     ("remove", &["name"]),
 ];
 
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Runs `quorlite run` with the arguments that follow the subcommand name.
 ///
 /// # Errors
@@ -197,11 +199,14 @@ fn parse_options(arguments: &CliArgs) -> Result<run::RunOptions, Error> {
 
 /// Builds the cluster connection settings from the flags.
 #[cfg(target_os = "linux")]
-fn build_cluster_access(arguments: &CliArgs) -> anyhow::Result<Arc<run::ClusterAccess>> {
+fn build_cluster_access(arguments: &CliArgs) -> anyhow::Result<NodePool> {
     let endpoints = match arguments.value("nodes") {
         Some(text) => Endpoints::parse(text).map_err(|reason| Error::Usage(format!("--nodes {text}: {reason}")))?,
         // Do not pass the arguments, because `--port` is the application's port here.
         None => parse_endpoints(&CliArgs::default(), std::env::var("RQLITE_HOST").ok().as_deref())?,
     };
-    Ok(run::ClusterAccess::new(parse_client_settings(arguments, endpoints)?))
+    Ok(NodePool::new(
+        parse_client_settings(arguments, endpoints)?,
+        CONNECT_TIMEOUT,
+    )?)
 }

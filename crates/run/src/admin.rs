@@ -5,11 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use client::NodePool;
 use serde_json::{Value, json};
 
 use crate::Error;
 use crate::chunks::{ChunkCache, fetch_manifest};
-use crate::cluster::{ClusterAccess, ClusterClient, ClusterError, JsonRow, integer_column, with_retry};
+use crate::cluster::{ClusterClient, ClusterError, JsonRow, integer_column, with_retry};
 use crate::copy::LocalCopy;
 use crate::install::{Installer, log_pending_files};
 use crate::manifest::{DataDir, Manifest, STATE_DIR};
@@ -71,8 +72,8 @@ pub enum StatusFormat {
 }
 
 /// Returns a report on all applications in the cluster.
-pub fn status(access: &Arc<ClusterAccess>, format: StatusFormat) -> Result<String, Error> {
-    let cluster = ClusterClient::new(access)?;
+pub fn status(nodes: &NodePool, format: StatusFormat) -> Result<String, Error> {
+    let cluster = ClusterClient::new(nodes)?;
     let mut rows = vec![Vec::new(), Vec::new()];
     if has_tables(&cluster)? {
         rows = cluster.query_with_retry(&[json!([APPLICATIONS_QUERY]), json!([STANDBYS_QUERY])])?;
@@ -156,8 +157,8 @@ fn format_size(bytes: i64) -> String {
 
 /// Hands the application over to the standby whose host name or address is `to`, or to any standby. Returns a message
 /// once that standby has taken over.
-pub fn move_application(access: &Arc<ClusterAccess>, name: &str, to: Option<&str>) -> Result<String, Error> {
-    let cluster = ClusterClient::new(access)?;
+pub fn move_application(nodes: &NodePool, name: &str, to: Option<&str>) -> Result<String, Error> {
+    let cluster = ClusterClient::new(nodes)?;
     let before = find_application(&cluster, name)?;
     if before.owner.is_empty() {
         return Err(Error::Precondition(format!("{name} is not running on any machine")));
@@ -194,8 +195,8 @@ pub fn move_application(access: &Arc<ClusterAccess>, name: &str, to: Option<&str
 
 /// Writes the application's databases and files to `dir`, which must be empty or missing. The application may keep
 /// running. Returns a message for the operator.
-pub fn export_application(access: &Arc<ClusterAccess>, name: &str, dir: &Path) -> Result<String, Error> {
-    let cluster = ClusterClient::new(access)?;
+pub fn export_application(nodes: &NodePool, name: &str, dir: &Path) -> Result<String, Error> {
+    let cluster = ClusterClient::new(nodes)?;
     let app = find_application(&cluster, name)?.id;
     std::fs::create_dir_all(dir).map_err(Error::file(dir))?;
     if std::fs::read_dir(dir).map_err(Error::file(dir))?.next().is_some() {
@@ -249,8 +250,8 @@ pub fn export_application(access: &Arc<ClusterAccess>, name: &str, dir: &Path) -
 }
 
 /// Deletes a stopped application and all of its data from the cluster. Returns a message for the operator.
-pub fn remove_application(access: &Arc<ClusterAccess>, name: &str) -> Result<String, Error> {
-    let cluster = ClusterClient::new(access)?;
+pub fn remove_application(nodes: &NodePool, name: &str) -> Result<String, Error> {
+    let cluster = ClusterClient::new(nodes)?;
     let app = find_application(&cluster, name)?.id;
     // A negative epoch fences the last owner and prevents takeovers. If this command is interrupted, the partly deleted
     // application therefore cannot be started, and the command can be repeated.

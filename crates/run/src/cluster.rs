@@ -1,42 +1,23 @@
-//! A blocking client for the cluster's HTTP API, with failover between nodes.
+//! Runs SQL in the cluster through the `client` crate, and blocks until the response arrives.
 //!
 //! Each [`ClusterClient`] has its own connection and async runtime. Threads that must not block each other, such as the
 //! heartbeat and compaction threads, therefore use separate clients.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use client::ClientSettings;
-use reqwest::StatusCode;
+use client::{AttemptFailure, NodePool, Retry, RetryPolicy, TransportError};
 use reqwest::header::CONTENT_TYPE;
+use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
 /// Default request timeout. The outcome of a request that times out is unknown ([`ClusterError::Unknown`]).
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Initial backoff after a failed request. The backoff doubles after each failure, up to [`BACKOFF_MAX`].
-const BACKOFF_MIN: Duration = Duration::from_millis(5);
-const BACKOFF_MAX: Duration = Duration::from_millis(200);
-
-/// How to connect to the cluster.
-pub struct ClusterAccess {
-    /// The base URL of each known node, with a trailing slash.
-    nodes: Mutex<Vec<String>>,
-    settings: ClientSettings,
-}
-
-impl ClusterAccess {
-    /// Prepares to connect with `settings`.
-    pub fn new(settings: ClientSettings) -> Arc<ClusterAccess> {
-        let endpoints = &settings.endpoints;
-        let url = |host: &String| format!("{}://{host}{}", endpoints.scheme.name(), endpoints.prefix);
-        let nodes = Mutex::new(endpoints.hosts.iter().map(url).collect());
-        Arc::new(ClusterAccess { nodes, settings })
-    }
-}
+/// A message is logged once a request has been retried for this long.
+const RETRY_LOG_DELAY: Duration = Duration::from_millis(300);
 
 /// A failed request to the cluster.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -61,11 +42,8 @@ pub type JsonRow = Vec<Value>;
 /// A client for the cluster. It keeps sending requests to the same node, and switches to the next node if that node
 /// does not respond or cannot serve a request.
 pub struct ClusterClient {
-    access: Arc<ClusterAccess>,
-    http: reqwest::Client,
+    nodes: NodePool,
     runtime: Runtime,
-    /// Index of the node that receives the next request, modulo the number of known nodes.
-    current: Mutex<usize>,
     timeout: Duration,
 }
 
@@ -75,20 +53,17 @@ impl ClusterClient {
     /// # Errors
     ///
     /// Fails if a certificate is invalid or the runtime cannot be started.
-    pub fn new(access: &Arc<ClusterAccess>) -> Result<ClusterClient, ClusterError> {
+    pub fn new(nodes: &NodePool) -> Result<ClusterClient, ClusterError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         Ok(ClusterClient {
-            access: Arc::clone(access),
-            http: access
-                .settings
-                .build_http_client(Duration::from_secs(1))
+            nodes: nodes
+                .with_own_connections()
                 .map_err(|error| ClusterError::Denied(error.to_string()))?,
             runtime: runtime.map_err(|error| {
                 ClusterError::Denied(format!(
                     "could not start the async I/O runtime for the HTTP client: {error}"
                 ))
             })?,
-            current: Mutex::new(0),
             timeout: DEFAULT_TIMEOUT,
         })
     }
@@ -124,52 +99,42 @@ impl ClusterClient {
         with_retry(|| self.query(statements))
     }
 
-    /// Requests the list of cluster members and adds their URLs to the known nodes, so that requests can fail over to
-    /// them. Skips members whose URL scheme differs from the scheme of the first known node. Adds nothing if the
-    /// request fails.
+    /// Discovers the cluster's other nodes, so that requests can fail over to them. Does nothing if the request fails.
     pub fn discover_nodes(&self) {
-        let Ok((StatusCode::OK, body)) = self.send_request("nodes?ver=2&nonvoters&timeout=1s", None) else {
-            return;
-        };
-        let response: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let members = response["nodes"].as_array().cloned().unwrap_or_default();
-        let mut nodes = self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-        let scheme = nodes
-            .first()
-            .and_then(|url| url.split_once("://"))
-            .map(|(scheme, _)| scheme.to_owned());
-        for url in members.iter().filter_map(|member| member["api_addr"].as_str()) {
-            let url = format!("{}/", url.trim_end_matches('/'));
-            let has_same_scheme = url.split_once("://").map(|(scheme, _)| scheme) == scheme.as_deref();
-            if has_same_scheme && !nodes.contains(&url) {
-                nodes.push(url);
-            }
-        }
+        self.runtime.block_on(async { self.nodes.discover(self.timeout).await });
     }
 
-    /// Returns the URLs of all known nodes.
-    pub fn nodes(&self) -> Vec<String> {
-        self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
+    /// Sends statements to the current node. If the outcome is unknown, the next request goes to the next node.
     fn send_statements(&self, path: &str, statements: &[JsonStatement]) -> Result<Vec<Value>, ClusterError> {
+        let host = self.nodes.current_host();
+        let results = self.send_to_node(&host, path, statements);
+        if let Err(ClusterError::Unknown(_)) = results {
+            self.nodes.fail_over_from(&host);
+        }
+        results
+    }
+
+    fn send_to_node(&self, host: &str, path: &str, statements: &[JsonStatement]) -> Result<Vec<Value>, ClusterError> {
         let body = serde_json::to_string(statements).map_err(|error| ClusterError::Rejected(error.to_string()))?;
-        let (status, response) = self.send_request(path, Some(body))?;
+        let request = self.nodes.request(Method::POST, &self.nodes.url(host, path));
+        let request = request.header(CONTENT_TYPE, "application/json").body(body);
+        let received = self.runtime.block_on(async {
+            let response = request.timeout(self.timeout).send().await?;
+            Ok::<_, TransportError>((response.status(), response.bytes().await?))
+        });
+        let (status, response) = received.map_err(|error| ClusterError::Unknown(error.to_string()))?;
         if status != StatusCode::OK {
             let reason = format!("{status}: {}", String::from_utf8_lossy(&response).trim());
-            if matches!(
-                status,
-                StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND
-            ) {
-                return Err(ClusterError::Denied(reason));
-            }
-            self.switch_to_next_node();
-            return Err(ClusterError::Unknown(reason));
+            return Err(match status {
+                StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {
+                    ClusterError::Denied(reason)
+                }
+                _ => ClusterError::Unknown(reason),
+            });
         }
         let mut response: Value =
             serde_json::from_slice(&response).map_err(|error| ClusterError::Unknown(error.to_string()))?;
         let Value::Array(results) = response["results"].take() else {
-            self.switch_to_next_node();
             return Err(ClusterError::Unknown(format!(
                 "the response contains no results: {response}"
             )));
@@ -180,55 +145,22 @@ impl ClusterClient {
             None => Ok(results),
         }
     }
-
-    /// Sends one request to the current node. If there is no response, the next request goes to the next node.
-    fn send_request(&self, path: &str, body: Option<String>) -> Result<(StatusCode, Vec<u8>), ClusterError> {
-        let url = {
-            let nodes = self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-            let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-            format!("{}{path}", nodes[*current % nodes.len()])
-        };
-        let mut request = match body {
-            Some(body) => self.http.post(&url).header(CONTENT_TYPE, "application/json").body(body),
-            None => self.http.get(&url),
-        };
-        if let Some(credentials) = &self.access.settings.credentials {
-            request = credentials.authorize(request);
-        }
-        let result = self.runtime.block_on(async {
-            let response = request.timeout(self.timeout).send().await?;
-            let status = response.status();
-            Ok::<_, reqwest::Error>((status, response.bytes().await?.to_vec()))
-        });
-        result.map_err(|error| {
-            self.switch_to_next_node();
-            let mut cause: &dyn std::error::Error = &error;
-            while let Some(next) = cause.source() {
-                cause = next;
-            }
-            ClusterError::Unknown(format!("{}: {cause}", url.split('?').next().unwrap_or_default()))
-        })
-    }
-
-    fn switch_to_next_node(&self) {
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) += 1;
-    }
 }
 
 /// Calls `request` repeatedly, with exponential backoff, for as long as it fails with [`ClusterError::Unknown`]. That
-/// error is therefore never returned. Logs a message when the backoff first reaches [`BACKOFF_MAX`].
+/// error is therefore never returned.
 pub fn with_retry<T>(mut request: impl FnMut() -> Result<T, ClusterError>) -> Result<T, ClusterError> {
-    let mut backoff = BACKOFF_MIN;
-    let mut is_logged = false;
+    // The statements are fixed and idempotent, so a lost connection does not suggest that they crashed the node.
+    let mut retry = Retry::new(RetryPolicy::Always, Duration::MAX);
+    let (started_at, mut is_logged) = (Instant::now(), false);
     loop {
         match request() {
             Err(ClusterError::Unknown(reason)) => {
-                if backoff == BACKOFF_MAX && !is_logged {
+                if !is_logged && started_at.elapsed() >= RETRY_LOG_DELAY {
                     log_message(&format!("no response from the cluster, retrying: {reason}"));
                     is_logged = true;
                 }
-                std::thread::sleep(backoff);
-                backoff = BACKOFF_MAX.min(backoff * 2);
+                std::thread::sleep(retry.next_delay(AttemptFailure::Timeout).unwrap_or_default());
             }
             response => {
                 if is_logged {

@@ -38,7 +38,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub use crate::admin::{StatusFormat, export_application, move_application, remove_application, status};
-pub use crate::cluster::{ClusterAccess, ClusterError};
+pub use crate::cluster::ClusterError;
 pub use crate::guard::{GUARD_FLAG, main as guard};
 pub use crate::supervisor::{LocalChangePolicy, RunOptions, run};
 

@@ -27,6 +27,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use client::NodePool;
 use ring::rand::SecureRandom as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
@@ -34,7 +35,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::Error;
-use crate::cluster::{ClusterAccess, ClusterClient, ClusterError, integer_column, log_message};
+use crate::cluster::{ClusterClient, ClusterError, integer_column, log_message};
 use crate::copy::{CopyError, LocalCopy, first_log_key};
 use crate::forward::Forwarder;
 use crate::guard::{Guard, GuardCommand};
@@ -125,12 +126,12 @@ enum NextStep {
 
 /// Runs the application whenever this machine is the owner. Returns the exit code when the application exits or the
 /// supervisor is terminated by a signal.
-pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Error> {
+pub fn run(nodes: &NodePool, options: &RunOptions) -> Result<i32, Error> {
     check_kernel_version()?;
     let file_limit = raise_file_limit();
     let dir = create_data_dir(&options.dir)?;
     let state_dir = lock_state_dir(&dir)?;
-    let cluster = ClusterClient::new(access)?;
+    let cluster = ClusterClient::new(nodes)?;
     cluster.discover_nodes();
     let app = register_application(&cluster, &options.name)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -142,7 +143,7 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
     let is_running = Arc::new(AtomicBool::new(false));
     forward_signals(&runtime, &events, &is_running);
     let mut supervisor = Supervisor {
-        access,
+        nodes,
         options,
         dir: DataDir {
             root: dir,
@@ -186,7 +187,7 @@ pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Err
 
 /// The supervisor's state, both as a standby and as the owner.
 struct Supervisor<'a> {
-    access: &'a Arc<ClusterAccess>,
+    nodes: &'a NodePool,
     options: &'a RunOptions,
     dir: DataDir,
     state_dir: StateDir,
@@ -370,7 +371,7 @@ impl Supervisor<'_> {
     ) -> Result<NextStep, Error> {
         let guard = Arc::new(OnceLock::new());
         let heartbeat = Heartbeat {
-            cluster: ClusterClient::new(self.access)?.with_timeout(HEARTBEAT_INTERVAL * 4 / 5),
+            cluster: ClusterClient::new(self.nodes)?.with_timeout(HEARTBEAT_INTERVAL * 4 / 5),
             app: self.app,
             epoch: self.epoch,
             guard: Arc::clone(&guard),
@@ -427,7 +428,7 @@ impl Supervisor<'_> {
         events: &Sender<SupervisorEvent>,
     ) -> Result<(), Error> {
         type Task = Box<dyn FnMut(&Replicator) -> Result<(), TrackerError> + Send>;
-        let (cluster, mut scanned) = (ClusterClient::new(self.access)?, Instant::now());
+        let (cluster, mut scanned) = (ClusterClient::new(self.nodes)?, Instant::now());
         let tasks: [Task; 3] = [
             Box::new(|replicator| replicator.with_tracker(Tracker::sync_files)),
             Box::new(move |replicator| replicator.compact(&cluster)),
@@ -545,7 +546,7 @@ impl Supervisor<'_> {
                 address.clone()
             }
             Some(host) => format!("{host}:{port}"),
-            None => format!("{}:{port}", detect_local_host(&self.cluster.nodes())),
+            None => format!("{}:{port}", detect_local_host(&self.nodes.hosts())),
         }
     }
 }
@@ -782,9 +783,8 @@ fn generate_epoch() -> Result<i64, Error> {
 
 /// Returns the local IP address that is used to reach the cluster's nodes, or `127.0.0.1` if no node is reached through
 /// a non-loopback IPv4 address.
-fn detect_local_host(nodes: &[String]) -> String {
-    let found = nodes.iter().find_map(|url| {
-        let host = url.split_once("://")?.1.split('/').next()?;
+fn detect_local_host(hosts: &[String]) -> String {
+    let found = hosts.iter().find_map(|host| {
         let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
         // Connecting a UDP socket sends nothing. It only selects the source address.
         socket.connect(host).ok()?;

@@ -145,7 +145,11 @@ impl Service {
         caller: &Caller,
         key: IdempotencyKey,
     ) -> Result<Option<WriteReply>, Error> {
-        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key), note: String::new() }).into();
+        let mut forwarded = Operation::Resolve(AbortTransaction {
+            key: Some(key),
+            note: String::new(),
+        })
+        .into();
         let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
         if is_reply_not_kept(&reply) {
             return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));

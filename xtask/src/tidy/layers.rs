@@ -75,7 +75,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store", "sim"]),
     ("rusqlite", &["sqlite", "bench", "sim", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "sim", "chaos"]),
-    ("hyper", &["http", "quorlite", "bench"]),
+    ("hyper", &["http", "client", "quorlite", "bench"]),
 ];
 
 /// The top-level modules of `store`, from lowest to highest. A module may use only the modules listed before it.

@@ -97,7 +97,9 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     sql.atomic = request.params.has_flag("transaction");
-    sql.key = sql.key.filter(|key| matches!(&key.origin, Some(KeyOrigin::Client(key)) if key.is_from_proxy));
+    sql.key = sql
+        .key
+        .filter(|key| matches!(&key.origin, Some(KeyOrigin::Client(key)) if key.is_from_proxy));
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),

@@ -11,8 +11,8 @@ use base64::Engine;
 use command::request::Value;
 use hyper::StatusCode;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use service::VERSION;
 use service::read::run_cpu_bound;
 
@@ -23,7 +23,9 @@ use crate::libsql::message::{
 };
 use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::{HranaStream, StreamState};
-use crate::libsql::{JSON_CONTENT_TYPE, error_response, ok_response, protocol_error_response, read_keyed_body, stopped_response};
+use crate::libsql::{
+    JSON_CONTENT_TYPE, error_response, ok_response, protocol_error_response, read_keyed_body, stopped_response,
+};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 

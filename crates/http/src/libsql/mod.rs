@@ -224,7 +224,10 @@ fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
 
 /// Returns the response for a protocol violation.
 fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse {
-    error_response(StatusCode::BAD_REQUEST, &HranaError::new("HRANA_PROTO_ERROR", error.to_string()))
+    error_response(
+        StatusCode::BAD_REQUEST,
+        &HranaError::new("HRANA_PROTO_ERROR", error.to_string()),
+    )
 }
 
 /// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 and 503 mean

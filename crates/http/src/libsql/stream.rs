@@ -166,7 +166,9 @@ impl<'r> HranaStream<'r> {
             StreamRequest::Sequence(text) => {
                 for statement in sql::split_statements(&self.resolve_sql(text)?) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
-                    let outcome = self.run_group(vec![ClassifiedStatement::new(statement)], &mut results).await;
+                    let outcome = self
+                        .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
+                        .await;
                     // A sequence returns no rows, so it continues even if a statement's rows are unavailable.
                     if !matches!(outcome, GroupOutcome::Applied) {
                         results.into_json()?;

@@ -22,8 +22,9 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
-use client::{ClientSettings, ClientTlsOptions, Endpoints, PORT_DEFAULT, Scheme};
+use client::{
+    AttemptFailure, ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Retry, RetryPolicy, Scheme,
+};
 
 use crate::Error;
 use crate::arguments::{CliArgs, CliFlag, format_help};
@@ -42,7 +43,6 @@ mod tests;
 const UNMEASURED_REQUEST_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long to retry setup and verification when `--keep-going` is set, e.g. while the cluster has no leader.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `quorlite bench` with the arguments that follow the subcommand name.
 ///
@@ -101,7 +101,9 @@ impl RunOutcome {
 async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
     let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
     let first_key = match options.setup {
-        true => prepare_tables_with_retry(&mut control, options).await?,
+        true => with_retry(options, async || workload::prepare_tables(&mut control, options).await)
+            .await
+            .map_err(|failure| setup_error(options, failure))?,
         false => 1,
     };
     let connections = open_connections(options).await?;
@@ -119,7 +121,11 @@ async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
         _ => None,
     };
     let verified = match options.verify {
-        true => Some(verify_rows_with_retry(&mut control, &workload, options).await?),
+        true => Some(
+            with_retry(options, async || workload::verify_rows(&mut control, &workload).await)
+                .await
+                .map_err(Error::Verify)?,
+        ),
         false => None,
     };
     let acknowledged = workload
@@ -160,51 +166,20 @@ async fn drain_queues(options: &BenchOptions) -> Result<Duration, Error> {
     Ok(start.elapsed())
 }
 
-/// Prepares the tables and returns the first unused key. If `--keep-going` is set, a failed attempt is retried, because
-/// the node may be down or have no leader.
-async fn prepare_tables_with_retry(control: &mut BenchConnection, options: &BenchOptions) -> Result<u64, Error> {
-    let deadline = RetryDeadline::new(options);
-    loop {
-        match workload::prepare_tables(control, options).await {
-            Ok(first_key) => return Ok(first_key),
-            Err(failure) if deadline.has_expired() => return Err(setup_error(options, failure)),
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
-        }
-    }
-}
-
-/// Counts how many of the acknowledged rows exist in the database. Retries like [`prepare_tables_with_retry`].
-async fn verify_rows_with_retry(
-    control: &mut BenchConnection,
-    workload: &WorkloadGenerator,
+/// Runs a step of setup or verification. If `--keep-going` is set, a failed attempt is retried, because the node may be
+/// down or have no leader.
+async fn with_retry<T>(
     options: &BenchOptions,
-) -> Result<workload::RowVerification, Error> {
-    let deadline = RetryDeadline::new(options);
+    mut step: impl AsyncFnMut() -> Result<T, BenchFailure>,
+) -> Result<T, BenchFailure> {
+    let mut retry = Retry::new(RetryPolicy::Always, RETRY_TIMEOUT);
     loop {
-        match workload::verify_rows(control, workload).await {
-            Ok(verified) => return Ok(verified),
-            Err(failure) if deadline.has_expired() => return Err(Error::Verify(failure)),
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+        match step().await {
+            Err(failure) if options.keep_going => {
+                tokio::time::sleep(retry.next_delay(AttemptFailure::Timeout).ok_or(failure)?).await;
+            }
+            result => return result,
         }
-    }
-}
-
-/// The deadline for retrying setup or verification. Without `--keep-going`, the deadline expires immediately, so there
-/// are no retries.
-struct RetryDeadline(Instant);
-
-impl RetryDeadline {
-    fn new(options: &BenchOptions) -> RetryDeadline {
-        let timeout = if options.keep_going {
-            RETRY_TIMEOUT
-        } else {
-            Duration::ZERO
-        };
-        RetryDeadline(Instant::now() + timeout)
-    }
-
-    fn has_expired(&self) -> bool {
-        Instant::now() >= self.0
     }
 }
 
@@ -431,8 +406,8 @@ pub struct BenchOptions {
     /// Seed for the random number generator that chooses the keys to read and, in the `mixed` workload, whether each
     /// request is a read or a write.
     pub seed: u64,
-    /// The `Authorization` header line including CRLF, or empty if no user was given.
-    pub authorization: String,
+    /// The credentials, or `None` to connect anonymously.
+    pub credentials: Option<Credentials>,
     /// Timeout for each workload request.
     pub timeout: Duration,
     /// Whether to check after the run that all acknowledged rows exist.
@@ -535,9 +510,7 @@ fn resolve_options(arguments: &CliArgs) -> Result<BenchOptions, Error> {
         keys: arguments.number("keys")?.unwrap_or(10_000),
         read_percent: arguments.number("reads")?.unwrap_or(90),
         seed: arguments.number("seed")?.unwrap_or(1),
-        authorization: resolve_credentials(arguments)?
-            .map(authorization_header)
-            .unwrap_or_default(),
+        credentials: resolve_credentials(arguments)?.map(|(user, password)| Credentials::Password { user, password }),
         timeout: arguments.duration("timeout")?.unwrap_or(if failover_trace {
             FAILOVER_TIMEOUT_DEFAULT
         } else {
@@ -550,11 +523,6 @@ fn resolve_options(arguments: &CliArgs) -> Result<BenchOptions, Error> {
         setup: !arguments.is_set("no-setup"),
         json: arguments.is_set("json"),
     })
-}
-
-fn authorization_header((name, password): (String, String)) -> String {
-    let credentials = BASE64_STANDARD.encode(format!("{name}:{password}"));
-    format!("Authorization: Basic {credentials}\r\n")
 }
 
 fn find_workload(args: &[String]) -> Result<(&'static str, BenchWorkload), Error> {

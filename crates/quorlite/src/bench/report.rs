@@ -575,9 +575,6 @@ pub enum BenchFailure {
     /// The request timed out, and the connection was closed.
     #[error("request timed out after {0:?}")]
     Timeout(Duration),
-    /// The response is not valid HTTP/1.x.
-    #[error("invalid HTTP response: {0}")]
-    Protocol(&'static str),
     /// The response has an HTTP status other than 200.
     #[error("status {status}: {text}")]
     Status {
@@ -605,24 +602,10 @@ impl BenchFailure {
             BenchFailure::Connect(_) => "connect".into(),
             BenchFailure::ConnectionLost(_) => "connection lost".into(),
             BenchFailure::Timeout(_) => "timeout".into(),
-            BenchFailure::Protocol(_) => "not HTTP".into(),
             BenchFailure::Status { status, .. } => format!("status {status}").into(),
             BenchFailure::Request(_) => "request error".into(),
             BenchFailure::Statement(_) => "statement error".into(),
             BenchFailure::Incorrect(_) => "incorrect response".into(),
-        }
-    }
-
-    /// Returns whether this failure suggests that the node is down, is unresponsive or has no leader. In that case, a
-    /// request to another node may succeed.
-    pub fn is_node_failure(&self) -> bool {
-        match self {
-            BenchFailure::Connect(_)
-            | BenchFailure::ConnectionLost(_)
-            | BenchFailure::Timeout(_)
-            | BenchFailure::Protocol(_) => true,
-            BenchFailure::Status { status, .. } => *status >= 500,
-            BenchFailure::Request(_) | BenchFailure::Statement(_) | BenchFailure::Incorrect(_) => false,
         }
     }
 }

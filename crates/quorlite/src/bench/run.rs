@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  LoadPlan ──► run ──► run_client ──► BenchConnection ──► BenchRequest ──► node
-//!                ▲          └─────────────◄─────────── ResponseDecoder ◄─────┘
+//!                ▲          └─────────────◄──────────── BenchResponse ◄──────┘
 //!                └─ open loop: the pacer releases the slots of a Schedule
 //! ```
 //!
@@ -24,8 +24,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use bytes::Bytes;
+use client::{Connection, TransportError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -35,7 +35,6 @@ use crate::bench::{BenchOptions, RunLength};
 
 #[cfg(test)]
 mod tests {
-    mod http;
     mod run;
     mod schedule;
 }
@@ -341,15 +340,21 @@ fn reduce_timer_slack() {
     }
 }
 
-/// Buffer space to reserve for each socket read. A small response fits in one read.
-const READ_BUFFER_BYTES: usize = 64 * 1024;
+/// A POST request with a JSON body.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct BenchRequest {
+    /// Path and query string.
+    pub path: &'static str,
+    /// JSON text.
+    pub body: Vec<u8>,
+}
 
 /// A complete HTTP response. It borrows the connection's buffer until the next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BenchResponse<'a> {
     /// HTTP status.
     pub status: u16,
-    /// The response body, with any chunked transfer encoding already decoded.
+    /// The response body.
     pub body: &'a [u8],
 }
 
@@ -362,353 +367,51 @@ pub trait SendRequest {
     fn node(&self) -> usize;
 }
 
-/// A keep-alive connection to one of several nodes. After a failure, the next request opens a new connection. If the
-/// failure shows that the node is unavailable, the new connection goes to the next node in the list. A failed request
-/// is never retried automatically.
+/// A connection with a request timeout. If a node is unavailable, the request fails, and the next request goes to the
+/// next node.
 pub struct BenchConnection {
-    addresses: Vec<String>,
-    authorization: String,
-    node: usize,
+    connection: Connection,
     timeout: Duration,
-    stream: Option<TcpStream>,
-    output: Vec<u8>,
-    input: Vec<u8>,
-    decoder: ResponseDecoder,
+    body: Bytes,
 }
 
 impl BenchConnection {
-    /// Creates a connection to the address at index `node`, modulo the number of addresses. The socket is not opened
-    /// until the first request.
+    /// Creates a connection to the address at index `node`, modulo the number of addresses.
     pub fn new(options: &BenchOptions, node: usize, timeout: Duration) -> BenchConnection {
-        let addresses = &options.addresses;
-        assert!(!addresses.is_empty(), "a connection requires at least one address");
         BenchConnection {
-            addresses: addresses.clone(),
-            authorization: options.authorization.clone(),
-            node: node % addresses.len(),
+            connection: Connection::new(&options.addresses, node, options.credentials.as_ref()),
             timeout,
-            stream: None,
-            output: Vec::new(),
-            input: Vec::new(),
-            decoder: ResponseDecoder::new(),
+            body: Bytes::new(),
         }
-    }
-
-    async fn send_and_receive(&mut self, request: &BenchRequest) -> Result<(), BenchFailure> {
-        let address = &self.addresses[self.node];
-        let stream = match &mut self.stream {
-            Some(stream) => stream,
-            empty => empty.insert(connect(address).await?),
-        };
-        request.serialize(address, &self.authorization, &mut self.output);
-        stream.write_all(&self.output).await.map_err(connection_lost_error)?;
-        self.decoder.reset();
-        loop {
-            let used = self.decoder.feed(&self.input)?;
-            self.input.drain(..used);
-            if self.decoder.is_done() {
-                return Ok(());
-            }
-            self.input.reserve(READ_BUFFER_BYTES);
-            if stream.read_buf(&mut self.input).await.map_err(connection_lost_error)? == 0 {
-                self.decoder.handle_end_of_stream()?;
-            }
-        }
-    }
-
-    fn close(&mut self) {
-        self.stream = None;
-        self.input.clear();
     }
 }
 
 impl SendRequest for BenchConnection {
     async fn call(&mut self, request: &BenchRequest) -> Result<BenchResponse<'_>, BenchFailure> {
-        let timeout = self.timeout;
-        let outcome = match tokio::time::timeout(timeout, self.send_and_receive(request)).await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(BenchFailure::Timeout(timeout)),
+        // Release the previous response first, so that the connection can reuse its read buffer.
+        self.body = Bytes::new();
+        let sending = self
+            .connection
+            .post(request.path, Bytes::copy_from_slice(&request.body));
+        let received = match tokio::time::timeout(self.timeout, sending).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(TransportError::Connect(reason))) => Err(BenchFailure::Connect(reason)),
+            Ok(Err(TransportError::ConnectionLost(reason))) => Err(BenchFailure::ConnectionLost(reason)),
+            Err(_) => Err(BenchFailure::Timeout(self.timeout)),
         };
-        if let Err(failure) = outcome {
-            self.close();
-            if failure.is_node_failure() {
-                self.node = (self.node + 1) % self.addresses.len();
-            }
-            return Err(failure);
+        // A 5xx status may mean that this node has no leader.
+        if !received.as_ref().is_ok_and(|(status, _)| !status.is_server_error()) {
+            self.connection.fail_over();
         }
-        if self.decoder.will_close() {
-            self.close();
-        }
-        // A 5xx status may mean that this node has no leader, so send the next request to another node.
-        if self.decoder.status() >= 500 && self.addresses.len() > 1 {
-            self.close();
-            self.node = (self.node + 1) % self.addresses.len();
-        }
+        let (status, body) = received?;
+        self.body = body;
         Ok(BenchResponse {
-            status: self.decoder.status(),
-            body: self.decoder.body(),
+            status: status.as_u16(),
+            body: &self.body,
         })
     }
 
     fn node(&self) -> usize {
-        self.node
+        self.connection.node()
     }
-}
-
-async fn connect(address: &str) -> Result<TcpStream, BenchFailure> {
-    let stream = TcpStream::connect(address)
-        .await
-        .map_err(|error| BenchFailure::Connect(error.to_string()))?;
-    stream.set_nodelay(true).map_err(connection_lost_error)?;
-    Ok(stream)
-}
-
-fn connection_lost_error(error: std::io::Error) -> BenchFailure {
-    BenchFailure::ConnectionLost(error.to_string())
-}
-
-/// Maximum combined size of a response's status line and headers. Valid responses are far smaller.
-const HEAD_BYTES_MAX: usize = 64 * 1024;
-
-/// A POST request with a JSON body.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct BenchRequest {
-    /// Path and query string.
-    pub path: &'static str,
-    /// JSON text.
-    pub body: Vec<u8>,
-}
-
-impl BenchRequest {
-    /// Serializes the request, replacing the contents of `out`. `headers` contains additional header lines, each ending
-    /// in CRLF.
-    pub fn serialize(&self, host: &str, headers: &str, out: &mut Vec<u8>) {
-        out.clear();
-        out.extend_from_slice(b"POST ");
-        out.extend_from_slice(self.path.as_bytes());
-        out.extend_from_slice(b" HTTP/1.1\r\nHost: ");
-        out.extend_from_slice(host.as_bytes());
-        out.extend_from_slice(b"\r\n");
-        out.extend_from_slice(headers.as_bytes());
-        out.extend_from_slice(b"Content-Type: application/json\r\nContent-Length: ");
-        out.extend_from_slice(self.body.len().to_string().as_bytes());
-        out.extend_from_slice(b"\r\n\r\n");
-        out.extend_from_slice(&self.body);
-    }
-}
-
-/// The part of the response that the decoder expects next.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum DecodeStage {
-    Head,
-    Fixed { left: usize },
-    ChunkSize,
-    Chunk { left: usize },
-    ChunkEnd,
-    Trailer,
-    UntilClose,
-    Done,
-}
-
-/// An incremental HTTP/1.1 response decoder that performs no I/O.
-///
-/// ```text
-///  Head ──content-length──► Fixed ──────────────────────────► Done
-///    ├────chunked─────────► ChunkSize ⇄ Chunk, ChunkEnd ─► Trailer ─► Done
-///    └────neither─────────► UntilClose ──end of stream──────► Done
-/// ```
-///
-/// The load generator shares its cores with the server under test, so it does not use hyper's client. Formatting
-/// requests into a reused buffer and parsing responses in place takes half the user CPU time of hyper's connection
-/// task, header map and body channel (see docs/concepts/performance.md).
-struct ResponseDecoder {
-    stage: DecodeStage,
-    status: u16,
-    will_close: bool,
-    body: Vec<u8>,
-}
-
-impl ResponseDecoder {
-    fn new() -> ResponseDecoder {
-        ResponseDecoder {
-            stage: DecodeStage::Head,
-            status: 0,
-            will_close: false,
-            body: Vec::new(),
-        }
-    }
-
-    /// Prepares for the next response, reusing the body buffer.
-    fn reset(&mut self) {
-        self.stage = DecodeStage::Head;
-        self.will_close = false;
-        self.body.clear();
-    }
-
-    /// Decodes as much of `input` as possible and returns the number of bytes consumed. The caller must pass the
-    /// remaining bytes again, followed by new data.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`BenchFailure::Protocol`] if the input is not a valid HTTP response.
-    fn feed(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
-        let mut used = 0;
-        while self.stage != DecodeStage::Done {
-            let rest = &input[used..];
-            let taken = match self.stage {
-                DecodeStage::Head => self.parse_head(rest)?,
-                DecodeStage::Fixed { left } | DecodeStage::Chunk { left } => self.read_body(rest, left),
-                DecodeStage::ChunkSize => self.parse_chunk_size(rest)?,
-                DecodeStage::ChunkEnd | DecodeStage::Trailer => self.skip_line(rest),
-                DecodeStage::UntilClose => self.read_body(rest, usize::MAX),
-                DecodeStage::Done => 0,
-            };
-            used += taken;
-            if taken == 0 {
-                break;
-            }
-        }
-        Ok(used)
-    }
-
-    /// Handles the end of the stream, which completes a response that has no declared length.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`BenchFailure::ConnectionLost`] if the response is missing or incomplete.
-    fn handle_end_of_stream(&mut self) -> Result<(), BenchFailure> {
-        match self.stage {
-            DecodeStage::UntilClose | DecodeStage::Done => {
-                self.stage = DecodeStage::Done;
-                self.will_close = true;
-                Ok(())
-            }
-            DecodeStage::Head
-            | DecodeStage::Fixed { .. }
-            | DecodeStage::ChunkSize
-            | DecodeStage::Chunk { .. }
-            | DecodeStage::ChunkEnd
-            | DecodeStage::Trailer => Err(BenchFailure::ConnectionLost(
-                "the server closed the connection before the response was complete".to_owned(),
-            )),
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        self.stage == DecodeStage::Done
-    }
-
-    /// Returns whether the server will close the connection after this response.
-    fn will_close(&self) -> bool {
-        self.will_close
-    }
-
-    fn status(&self) -> u16 {
-        self.status
-    }
-
-    fn body(&self) -> &[u8] {
-        &self.body
-    }
-
-    fn parse_head(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
-        let Some(end) = input.windows(4).position(|four| four == b"\r\n\r\n") else {
-            return if input.len() > HEAD_BYTES_MAX {
-                Err(BenchFailure::Protocol("headers are too large"))
-            } else {
-                Ok(0)
-            };
-        };
-        let head =
-            std::str::from_utf8(&input[..end]).map_err(|_| BenchFailure::Protocol("headers are not valid UTF-8"))?;
-        let mut lines = head.split("\r\n");
-        let status_line = lines.next().unwrap_or_default();
-        let (version, rest) = status_line
-            .split_once(' ')
-            .ok_or(BenchFailure::Protocol("invalid status line"))?;
-        let status = rest.get(..3).and_then(|digits| digits.parse().ok());
-        self.status = status
-            .filter(|_| version.starts_with("HTTP/1."))
-            .ok_or(BenchFailure::Protocol("invalid status line"))?;
-        self.will_close = version == "HTTP/1.0";
-        self.stage = self.parse_headers(lines)?;
-        Ok(end + 4)
-    }
-
-    /// Parses the headers and returns the decoder's next stage, which depends on the status and on how the body is
-    /// delimited.
-    fn parse_headers<'a>(&mut self, headers: impl Iterator<Item = &'a str>) -> Result<DecodeStage, BenchFailure> {
-        let (mut length, mut chunked) = (None, false);
-        for header in headers {
-            let (name, value) = header
-                .split_once(':')
-                .ok_or(BenchFailure::Protocol("header without a colon"))?;
-            let value = value.trim();
-            if name.eq_ignore_ascii_case("content-length") {
-                length = Some(
-                    value
-                        .parse()
-                        .map_err(|_| BenchFailure::Protocol("the Content-Length header is not a number"))?,
-                );
-            } else if name.eq_ignore_ascii_case("transfer-encoding") {
-                chunked = value.eq_ignore_ascii_case("chunked");
-            } else if name.eq_ignore_ascii_case("connection") {
-                self.will_close = value.eq_ignore_ascii_case("close");
-            }
-        }
-        Ok(match (self.status, chunked, length) {
-            // Skip an interim response such as `100 Continue`. The final response follows it.
-            (100..=199, _, _) => DecodeStage::Head,
-            (204 | 304, _, _) | (_, false, Some(0)) => DecodeStage::Done,
-            (_, true, _) => DecodeStage::ChunkSize,
-            (_, false, Some(left)) => DecodeStage::Fixed { left },
-            (_, false, None) => DecodeStage::UntilClose,
-        })
-    }
-
-    fn read_body(&mut self, input: &[u8], left: usize) -> usize {
-        let taken = input.len().min(left);
-        self.body.extend_from_slice(&input[..taken]);
-        self.stage = match self.stage {
-            DecodeStage::Fixed { .. } if taken == left => DecodeStage::Done,
-            DecodeStage::Fixed { .. } => DecodeStage::Fixed { left: left - taken },
-            DecodeStage::Chunk { .. } if taken == left => DecodeStage::ChunkEnd,
-            DecodeStage::Chunk { .. } => DecodeStage::Chunk { left: left - taken },
-            other => other,
-        };
-        taken
-    }
-
-    fn parse_chunk_size(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
-        let Some(end) = find_crlf(input) else {
-            return Ok(0);
-        };
-        let text = std::str::from_utf8(&input[..end]).unwrap_or_default();
-        let digits = text.split(';').next().unwrap_or_default().trim();
-        let left = usize::from_str_radix(digits, 16).map_err(|_| BenchFailure::Protocol("invalid chunk size"))?;
-        self.stage = if left == 0 {
-            DecodeStage::Trailer
-        } else {
-            DecodeStage::Chunk { left }
-        };
-        Ok(end + 2)
-    }
-
-    /// Skips the CRLF after a chunk, or one trailer line. An empty trailer line ends the response.
-    fn skip_line(&mut self, input: &[u8]) -> usize {
-        let Some(end) = find_crlf(input) else {
-            return 0;
-        };
-        self.stage = match self.stage {
-            DecodeStage::Trailer if end == 0 => DecodeStage::Done,
-            DecodeStage::Trailer => DecodeStage::Trailer,
-            _ => DecodeStage::ChunkSize,
-        };
-        end + 2
-    }
-}
-
-/// Returns the offset of the first CRLF.
-fn find_crlf(input: &[u8]) -> Option<usize> {
-    input.windows(2).position(|two| two == b"\r\n")
 }

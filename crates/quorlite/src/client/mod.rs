@@ -1,7 +1,8 @@
-//! A blocking HTTP(S) client that fails over between nodes and streams responses.
+//! A blocking wrapper around the `client` crate for the shell and the administration commands. It follows redirects,
+//! streams responses, and can be interrupted with Ctrl-C.
 //!
 //! ```text
-//!  Endpoints ──► ApiClient::send ──connect fails──► next host ──► … ──► no host available
+//!  NodePool  ──► ApiClient::send ──connect fails──► next host ──► … ──► no host available
 //!                    ├──301──► resend the request to the URL in the Location header
 //!                    └──► StreamedResponse: status, headers, body
 //! ```
@@ -17,24 +18,20 @@ pub mod options;
 pub mod upload;
 
 use std::cell::{Cell, RefCell};
-use std::error::Error as _;
 use std::future::Future;
 use std::io::{self, Read, Write as _};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
-use client::{ClientSettings, Scheme, SettingsError};
+use client::{ClientSettings, MEMBERS_PATH, NodePool, Scheme, SettingsError, TransportError, parse_members};
 use reqwest::header::{CONTENT_TYPE, LOCATION};
-use serde::Deserialize;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 pub use crate::client::upload::Upload;
+pub use client::Member;
 pub use reqwest::{Method, StatusCode};
-
-#[cfg(test)]
-mod tests;
 
 /// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 21;
@@ -51,20 +48,12 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(300);
 /// Maximum number of bytes to read from the body of an error response.
 const ERROR_BYTES_MAX: u64 = 64 * 1024;
 
-/// The API path that lists all voters and read replicas. The `timeout` parameter limits how long the server waits for
-/// an unreachable member before it responds.
-pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=2s";
-
 /// A client for one cluster.
 pub struct ApiClient {
     runtime: Runtime,
-    http: reqwest::Client,
-    scheme: Scheme,
-    prefix: String,
-    hosts: HostList,
+    nodes: NodePool,
     /// When [`ApiClient::discover_nodes`] last requested the membership.
     last_discovery: Cell<Option<Instant>>,
-    settings: ClientSettings,
     /// The SIGINT listener. It is set only in interactive mode, where Ctrl-C cancels the current operation instead of
     /// terminating the shell.
     interrupts: RefCell<Option<Signal>>,
@@ -78,66 +67,44 @@ impl ApiClient {
             .enable_all()
             .build()
             .map_err(ClientError::Runtime)?;
-        let http = settings.build_http_client(CONNECT_TIMEOUT)?;
-        let endpoints = settings.endpoints.clone();
         Ok(ApiClient {
             runtime,
-            http,
-            scheme: endpoints.scheme,
-            prefix: endpoints.prefix,
-            hosts: HostList::new(endpoints.hosts),
+            nodes: NodePool::new(settings, CONNECT_TIMEOUT)?,
             last_discovery: Cell::new(None),
-            settings,
             interrupts: RefCell::new(None),
         })
     }
 
     /// Returns the current node's `HOST:PORT`.
     pub fn host(&self) -> String {
-        self.hosts.current()
+        self.nodes.current_host()
     }
 
     /// Returns the current node's base URL.
     pub fn url(&self) -> String {
-        format!("{}://{}", self.scheme.name(), self.host())
+        format!("{}://{}", self.nodes.settings().endpoints.scheme.name(), self.host())
     }
 
-    /// Fetches the members of the cluster.
+    /// Fetches the members of the cluster, and adds them to the nodes that are used for failover.
     pub fn fetch_members(&self) -> Result<Vec<Member>, ClientError> {
         let body = self
             .send(&OutgoingRequest::get(MEMBERS_PATH))?
             .error_for_status()?
             .text()?;
-        parse_members(body.as_bytes()).map_err(ClientError::Json)
+        let members = parse_members(body.as_bytes()).map_err(ClientError::Json)?;
+        self.nodes.set_members(&members);
+        Ok(members)
     }
 
-    /// Adds the cluster's other nodes to the failover list, at most once per [`DISCOVERY_INTERVAL`].
-    ///
-    /// Does nothing if a URL prefix is set, because the nodes are then behind a reverse proxy, which chooses the node
-    /// for each request. If the user is not authorized to list the nodes, the failover list stays unchanged.
+    /// Discovers the cluster's other nodes for failover, at most once per [`DISCOVERY_INTERVAL`].
     pub fn discover_nodes(&self) {
-        let is_fresh = self
+        if self
             .last_discovery
             .get()
-            .is_some_and(|at| at.elapsed() < DISCOVERY_INTERVAL);
-        if is_fresh || self.prefix != "/" {
-            return;
-        }
-        self.last_discovery.set(Some(Instant::now()));
-        let path = "nodes?ver=2&nonvoters&timeout=300ms";
-        let response = self.send(&OutgoingRequest::get(path).with_timeout(RequestTimeout::Short));
-        let Ok(response) = response.and_then(|response| response.error_for_status()?.text()) else {
-            return;
-        };
-        let members = parse_members(response.as_bytes()).unwrap_or_default();
-        let scheme_prefix = format!("{}://", self.scheme.name());
-        let others = members
-            .iter()
-            .filter_map(|member| member.api_addr.strip_prefix(&scheme_prefix));
-        // The only member of a single-node cluster is the node that we are already connected to, possibly under another
-        // host name, so there is nothing to add.
-        if members.len() > 1 {
-            self.hosts.set_discovered(others.map(str::to_owned).collect());
+            .is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL)
+        {
+            self.last_discovery.set(Some(Instant::now()));
+            self.runtime.block_on(self.nodes.discover(SHORT_TIMEOUT));
         }
     }
 
@@ -155,14 +122,15 @@ impl ApiClient {
         if request.path.contains("://") {
             return self.send_with_redirects(request, request.path.to_owned());
         }
-        for _ in 0..self.hosts.count() {
-            let url = format!("{}{}{}", self.url(), self.prefix, request.path);
+        let host_count = self.nodes.hosts().len();
+        for _ in 0..host_count {
+            let url = self.nodes.url(&self.host(), request.path);
             match self.send_with_redirects(request, url) {
-                Err(ClientError::Connect(reason)) if self.hosts.count() > 1 => self.fail_over(&reason),
+                Err(ClientError::Connect(reason)) if host_count > 1 => self.fail_over(&reason),
                 // This request may have taken effect, so do not retry it. Switch hosts anyway, so that the next request
                 // does not wait for the same node. Do not switch after a request with the short timeout, because even a
                 // healthy node can exceed that timeout.
-                Err(error @ (ClientError::ConnectionLost(_) | ClientError::Timeout(_))) if self.hosts.count() > 1 => {
+                Err(error @ (ClientError::ConnectionLost(_) | ClientError::Timeout(_))) if host_count > 1 => {
                     if request.timeout != RequestTimeout::Short {
                         self.fail_over(&format!("{}: {error}", self.host()));
                     }
@@ -184,7 +152,7 @@ impl ApiClient {
     }
 
     fn fail_over(&self, reason: &str) {
-        self.hosts.switch_to_next();
+        self.nodes.fail_over_from(&self.host());
         let _ = writeln!(io::stderr(), "[client] {reason}, trying {}", self.host());
     }
 
@@ -213,13 +181,10 @@ impl ApiClient {
         // Never send credentials or data in plaintext when the user requested TLS, even if a redirect or a node's
         // advertised address uses http.
         let is_encrypted = url.get(..8).is_some_and(|start| start.eq_ignore_ascii_case("https://"));
-        if self.scheme == Scheme::Https && !is_encrypted {
+        if self.nodes.settings().endpoints.scheme == Scheme::Https && !is_encrypted {
             return Err(ClientError::Plaintext(url.split('?').next().unwrap_or(url).to_owned()));
         }
-        let mut builder = self.http.request(request.method.clone(), url);
-        if let Some(credentials) = &self.settings.credentials {
-            builder = credentials.authorize(builder);
-        }
+        let mut builder = self.nodes.request(request.method.clone(), url);
         if let Some(state) = &request.session.state {
             builder = builder.header(SESSION_HEADER, state);
         }
@@ -229,16 +194,14 @@ impl ApiClient {
         if let Some(upload) = &request.upload {
             builder = builder.header(CONTENT_TYPE, upload.content_type).body(upload.open()?);
         }
-        self.block_on(self.timeout_for(request), async {
-            builder.send().await.map_err(|error| ClientError::from_reqwest(&error))
-        })
+        self.block_on(self.timeout_for(request), async { Ok(builder.send().await?) })
     }
 
     fn timeout_for(&self, request: &OutgoingRequest<'_>) -> Option<Duration> {
         match request.timeout {
-            RequestTimeout::Default => Some(self.settings.timeout),
+            RequestTimeout::Default => Some(self.nodes.settings().timeout),
             RequestTimeout::None => None,
-            RequestTimeout::Short => Some(SHORT_TIMEOUT.min(self.settings.timeout)),
+            RequestTimeout::Short => Some(SHORT_TIMEOUT.min(self.nodes.settings().timeout)),
         }
     }
 
@@ -287,7 +250,7 @@ pub struct OutgoingRequest<'a> {
 }
 
 /// The header that carries the state of a session.
-const SESSION_HEADER: &str = "x-quorlite-session";
+pub const SESSION_HEADER: &str = "x-quorlite-session";
 /// The header that carries the token of an interactive transaction.
 pub const TRANSACTION_HEADER: &str = "x-quorlite-transaction";
 
@@ -446,12 +409,7 @@ impl<'c> StreamedResponse<'c> {
 impl Read for StreamedResponse<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         while self.chunk.is_empty() {
-            let next = async {
-                self.response
-                    .chunk()
-                    .await
-                    .map_err(|error| ClientError::from_reqwest(&error))
-            };
+            let next = async { Ok(self.response.chunk().await?) };
             match self.client.block_on(self.timeout, next).map_err(io::Error::other)? {
                 Some(chunk) => self.chunk = chunk,
                 None => return Ok(0),
@@ -539,23 +497,13 @@ impl ClientError {
         let path = path.into();
         move |source| ClientError::File { path, source }
     }
+}
 
-    /// Converts a reqwest error. Uses the root cause's message, because the outer errors only describe library
-    /// internals.
-    fn from_reqwest(error: &reqwest::Error) -> ClientError {
-        let mut inner = error.source();
-        while let Some(next) = inner.and_then(|inner| inner.source()) {
-            inner = Some(next);
-        }
-        let reason = inner.map_or_else(|| error.to_string(), ToString::to_string);
-        if error.is_connect() {
-            let host = error
-                .url()
-                .map(|url| format!("{}: ", url.authority()))
-                .unwrap_or_default();
-            ClientError::Connect(format!("{host}{reason}"))
-        } else {
-            ClientError::ConnectionLost(reason)
+impl From<reqwest::Error> for ClientError {
+    fn from(error: reqwest::Error) -> ClientError {
+        match error.into() {
+            TransportError::Connect(reason) => ClientError::Connect(reason),
+            TransportError::ConnectionLost(reason) => ClientError::ConnectionLost(reason),
         }
     }
 }
@@ -569,93 +517,4 @@ impl From<io::Error> for ClientError {
             Err(error) => ClientError::Output(error),
         }
     }
-}
-
-/// The failover list: `HOST:PORT` of the nodes that the user configured, and of the nodes discovered from the cluster.
-#[derive(Debug)]
-struct HostList {
-    /// Number of hosts that the user configured. These hosts are never removed from the list.
-    configured_count: usize,
-    /// The configured hosts, followed by the discovered hosts. Never empty.
-    all: RefCell<Vec<String>>,
-    /// Index in `all` of the host that receives requests.
-    current: Cell<usize>,
-}
-
-impl HostList {
-    /// Creates a list of the `configured` hosts. The first host becomes the current host.
-    fn new(configured: Vec<String>) -> HostList {
-        HostList {
-            configured_count: configured.len(),
-            all: RefCell::new(configured),
-            current: Cell::new(0),
-        }
-    }
-
-    fn current(&self) -> String {
-        self.all.borrow()[self.current.get()].clone()
-    }
-
-    fn count(&self) -> usize {
-        self.all.borrow().len()
-    }
-
-    /// Switches to the next host, wrapping around at the end.
-    fn switch_to_next(&self) {
-        self.current.set((self.current.get() + 1) % self.count());
-    }
-
-    /// Replaces the discovered hosts with `members`, but always keeps the current host. Any other discovered host that
-    /// has left the cluster is removed, because a different cluster may reuse its address.
-    fn set_discovered(&self, members: Vec<String>) {
-        let current = self.current();
-        let mut all = self.all.borrow_mut();
-        all.truncate(self.configured_count);
-        for host in std::iter::once(current.clone()).chain(members) {
-            if !all.contains(&host) {
-                all.push(host);
-            }
-        }
-        self.current
-            .set(all.iter().position(|host| *host == current).unwrap_or(0));
-    }
-}
-
-/// A cluster member as reported by `/nodes`. Some fields are empty if the member is unreachable, or if the server is
-/// rqlite, which does not report Quorlite's additional fields.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-pub struct Member {
-    /// Node ID.
-    pub id: String,
-    /// URL of the node's HTTP API.
-    pub api_addr: String,
-    /// Inter-node address.
-    pub addr: String,
-    /// The version that the node runs.
-    pub version: String,
-    /// Whether the node counts toward the quorum.
-    pub voter: bool,
-    /// Whether the node responded.
-    pub reachable: bool,
-    /// Whether the node is the leader.
-    pub leader: bool,
-    /// Whether the node will become a voter once it has caught up with the leader.
-    pub catching_up: bool,
-    /// Why the node is quarantined (it stopped serving because its data is corrupt or has diverged). Empty if the node
-    /// is not quarantined.
-    pub quarantine: String,
-    /// Index of the last log entry that the node applied.
-    pub applied_index: Option<u64>,
-    /// Why the node is unreachable.
-    pub error: String,
-}
-
-/// Parses the response from [`MEMBERS_PATH`].
-pub fn parse_members(response: &[u8]) -> serde_json::Result<Vec<Member>> {
-    #[derive(Deserialize)]
-    struct Nodes {
-        nodes: Vec<Member>,
-    }
-    serde_json::from_slice(response).map(|response: Nodes| response.nodes)
 }

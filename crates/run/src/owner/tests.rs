@@ -9,12 +9,13 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
+use client::NodePool;
 use rusqlite::types::{Value as SqlValue, ValueRef};
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Value, json};
 
 use super::{Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
-use crate::cluster::{ClusterAccess, ClusterClient, ClusterError};
+use crate::cluster::{ClusterClient, ClusterError};
 use crate::copy::LocalCopy;
 
 /// A small page size, so that many changes hit the same page.
@@ -152,13 +153,14 @@ fn serve_connection(stream: &TcpStream, server: &Mutex<FakeCluster>) -> Option<(
     }
 }
 
-fn make_cluster_access(url: String) -> Arc<ClusterAccess> {
-    ClusterAccess::new(client::ClientSettings {
+fn make_node_pool(url: String) -> NodePool {
+    let settings = client::ClientSettings {
         endpoints: client::Endpoints::parse(&url).unwrap(),
         credentials: None,
         timeout: std::time::Duration::from_secs(60),
         tls: client::ClientTlsOptions::default(),
-    })
+    };
+    NodePool::new(settings, std::time::Duration::from_secs(60)).unwrap()
 }
 
 /// An owner, and the content that the test expects the owner's file to have.
@@ -178,8 +180,8 @@ fn read_file_content(copy: &LocalCopy) -> Vec<u8> {
         .map_or_else(Vec::new, |id| std::fs::read(copy.local_path(*id)).unwrap())
 }
 
-fn become_owner(access: &Arc<ClusterAccess>, app: i64, rng: &mut Rng, dir: &Path) -> TestOwner {
-    let cluster = ClusterClient::new(access).unwrap();
+fn become_owner(nodes: &NodePool, app: i64, rng: &mut Rng, dir: &Path) -> TestOwner {
+    let cluster = ClusterClient::new(nodes).unwrap();
     let epoch = rng.below(1 << 30) as i64 + 1;
     loop {
         match read_application(&cluster, app) {
@@ -232,11 +234,11 @@ fn run_random_scenario(seed: u64) {
         delayed: Vec::new(),
         is_faulty: true,
     }));
-    let access = make_cluster_access(start_http_server(&server));
-    let cluster = ClusterClient::new(&access).unwrap();
+    let nodes = make_node_pool(start_http_server(&server));
+    let cluster = ClusterClient::new(&nodes).unwrap();
     let app = register_application(&cluster, "a").unwrap();
     let mut rng = Rng(seed + 1_000_000);
-    let mut current = become_owner(&access, app, &mut rng, dir.path());
+    let mut current = become_owner(&nodes, app, &mut rng, dir.path());
     let mut former: Vec<TestOwner> = Vec::new();
     for step in 0..60 {
         match rng.below(20) {
@@ -250,7 +252,7 @@ fn run_random_scenario(seed: u64) {
                 compact_if_due(&cluster, &current.owner, |owner| owner).unwrap();
             }
             15..=16 => {
-                let next = become_owner(&access, app, &mut rng, dir.path());
+                let next = become_owner(&nodes, app, &mut rng, dir.path());
                 assert!(
                     next.content == current.content,
                     "seed {seed}, step {step}: a commit was lost"
@@ -282,7 +284,7 @@ fn run_random_scenario(seed: u64) {
             }
         }
     }
-    let last = become_owner(&access, app, &mut rng, dir.path());
+    let last = become_owner(&nodes, app, &mut rng, dir.path());
     assert!(
         last.content == current.content,
         "seed {seed}: a commit was lost at the end"
@@ -305,10 +307,10 @@ fn commit_fails_when_the_cluster_has_lost_commits() {
         delayed: Vec::new(),
         is_faulty: false,
     }));
-    let access = make_cluster_access(start_http_server(&server));
-    let app = register_application(&ClusterClient::new(&access).unwrap(), "a").unwrap();
+    let nodes = make_node_pool(start_http_server(&server));
+    let app = register_application(&ClusterClient::new(&nodes).unwrap(), "a").unwrap();
     let mut rng = Rng(2);
-    let mut owner = become_owner(&access, app, &mut rng, dir.path());
+    let mut owner = become_owner(&nodes, app, &mut rng, dir.path());
     for _ in 0..3 {
         let (content, stored) = commit_random_change(&owner, &mut rng);
         stored.unwrap();

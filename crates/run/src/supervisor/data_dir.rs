@@ -31,7 +31,7 @@ impl Supervisor<'_> {
 
     /// Keeps the chunk cache up to date in the background, until the returned value is dropped.
     pub(super) fn start_chunk_prefetch(&self) -> Result<Arc<()>, Error> {
-        let (cluster, cache, handle) = (ClusterClient::new(self.access)?, self.chunk_cache(), Arc::new(()));
+        let (cluster, cache, handle) = (ClusterClient::new(self.nodes)?, self.chunk_cache(), Arc::new(()));
         let weak = Arc::downgrade(&handle);
         std::thread::spawn(move || {
             let is_needed = || weak.strong_count() > 0;
@@ -193,7 +193,7 @@ impl Supervisor<'_> {
             }
         }
         let files = FileReconciler::new(self.dir.clone(), manifest, list_chunks(&self.cluster, self.app)?);
-        let owner = Owner::new(ClusterClient::new(self.access)?, self.app, self.epoch, copy);
+        let owner = Owner::new(ClusterClient::new(self.nodes)?, self.app, self.epoch, copy);
         let mut tracker = Tracker::new(owner, files.map_err(Error::file(&root))?);
         let adopted = Vec::from_iter(plan.adopted.iter().filter(|path| path.parent().is_some()));
         if !adopted.is_empty() && (is_first_run || self.options.local_changes == LocalChangePolicy::Import) {
@@ -206,7 +206,7 @@ impl Supervisor<'_> {
                 .map(Into::into)
                 .collect(),
         )?;
-        let replicator = Replicator::new(self.dir.clone(), tracker, ClusterClient::new(self.access)?);
+        let replicator = Replicator::new(self.dir.clone(), tracker, ClusterClient::new(self.nodes)?);
         replicator.reconcile(ReconcileScope::Stopped)?;
         replicator.with_tracker(|tracker| Ok(tracker.owner.set_importing(false)?))?;
         if !adopted.is_empty() {

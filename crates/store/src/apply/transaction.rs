@@ -57,7 +57,11 @@ impl Applier {
         let reply = match self.lookup_key(entry, abort.key.as_ref())? {
             KeyLookup::Resolved(reply) => reply,
             KeyLookup::New => {
-                let message = if abort.note.is_empty() { ABORTED_MESSAGE } else { &abort.note };
+                let message = if abort.note.is_empty() {
+                    ABORTED_MESSAGE
+                } else {
+                    &abort.note
+                };
                 self.store_outcome(entry, abort.key.as_ref(), WriteReply::failed(message, ABORTED_CODE))?
             }
         };

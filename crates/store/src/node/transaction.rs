@@ -185,13 +185,20 @@ impl Node {
         key: IdempotencyKey,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
-        let abort = AbortTransaction { key: Some(key), note: String::new() };
+        let abort = AbortTransaction {
+            key: Some(key),
+            note: String::new(),
+        };
         Box::pin(async move { to_commit_outcome(self.resolve_key(abort, timeout).await) })
     }
 
     /// Returns the stored reply of the write with the idempotency key of `abort` (leader only). If there is none, makes
     /// sure that such a write never takes effect, and returns a reply with the code [`ABORTED_CODE`].
-    pub fn resolve_key(&self, mut abort: AbortTransaction, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+    pub fn resolve_key(
+        &self,
+        mut abort: AbortTransaction,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WriteReply, Error>> {
         self.set_key_limits(abort.key.as_mut());
         self.propose(Command::new(Some(CommandAction::Abort(abort))), timeout)
     }

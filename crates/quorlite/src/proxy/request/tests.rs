@@ -23,14 +23,24 @@ fn retry_policy_depends_on_method_and_url() {
         ("POST /db/request?queue", RetryPolicy::WithIdempotencyKey),
         ("POST /db/execute?queue", RetryPolicy::IfNoEffect),
         ("POST /db/execute?wait&%71ueue=1", RetryPolicy::IfNoEffect),
+        ("POST /db/execute?dry_run", RetryPolicy::WithIdempotencyKey),
+        ("POST /v2/pipeline", RetryPolicy::WithIdempotencyKey),
+        ("POST /", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/subscribe", RetryPolicy::Always),
+        ("POST /db/transaction/commit", RetryPolicy::Always),
         ("POST /db/load", RetryPolicy::IfNoEffect),
         ("DELETE /remove", RetryPolicy::IfNoEffect),
     ] {
-        assert_eq!(
-            RetryPolicy::for_request(&make_request_head(line, &[])),
-            expected,
-            "{line}"
-        );
+        assert_eq!(choose_retry_policy(&make_request_head(line, &[])), expected, "{line}");
+    }
+}
+
+#[test]
+fn a_statement_in_a_transaction_is_resent_only_in_a_session() {
+    let headers = [(TRANSACTION_HEADER, "token"), (SESSION_HEADER, "state")];
+    for line in ["POST /db/execute", "GET /db/query?q=SELECT"] {
+        let policies = [1, 2].map(|count| choose_retry_policy(&make_request_head(line, &headers[..count])));
+        assert_eq!(policies, [RetryPolicy::IfNoEffect, RetryPolicy::WithIdempotencyKey]);
     }
 }
 
@@ -42,6 +52,7 @@ fn hop_by_hop_headers_are_not_forwarded() {
             ("host", "localhost:4000"),
             ("connection", "close, x-mine"),
             ("x-mine", "1"),
+            ("x-quorlite-attempt", "first"),
             ("expect", "100-continue"),
             ("authorization", "Basic YTpi"),
             ("idempotency-key", "order-17"),

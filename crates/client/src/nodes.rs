@@ -1,0 +1,370 @@
+//! Discovers the nodes of a cluster, checks their health, and selects the node that receives requests.
+//!
+//! Configured nodes always stay in the pool. Other voters are discovered from the cluster's membership, and removed
+//! when they leave the cluster, because another cluster may reuse their addresses. A node that is merely reported as
+//! unreachable stays in the pool, because the reporting node may itself be partitioned.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use reqwest::header::AUTHORIZATION;
+use reqwest::{Method, RequestBuilder, StatusCode};
+use serde::Deserialize;
+use tokio::sync::watch;
+
+use crate::settings::{ClientSettings, SettingsError};
+
+#[cfg(test)]
+mod tests;
+
+/// The API path that lists all voters and read replicas. The `timeout` parameter limits how long the server waits for
+/// an unreachable member before it responds.
+pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=2s";
+
+/// Health check timeout. When it expires, the node is marked unresponsive.
+const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+/// Delay between two rounds of health checks.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay between two refreshes of the cluster membership by [`NodePool::monitor`].
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
+/// Maximum age of [`NodePool::recent_log_index`]. The index must be recent, because a node rejects a retry if keys that
+/// were stored after that index may already have been evicted.
+const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
+
+const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
+     lost will not be retried; to enable retries, pass --user with a user that has the status permission";
+
+/// The nodes of one cluster, each identified by its `HOST:PORT`, and an HTTP client to reach them.
+pub struct NodePool {
+    http: reqwest::Client,
+    connect_timeout: Duration,
+    settings: Arc<ClientSettings>,
+    nodes: watch::Sender<NodeList>,
+}
+
+impl NodePool {
+    /// Creates a pool of the configured nodes, and selects the first. Connects only when a request is sent.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a certificate, a key or a proxy variable is unusable.
+    pub fn new(settings: ClientSettings, connect_timeout: Duration) -> Result<NodePool, SettingsError> {
+        Ok(NodePool {
+            http: settings.build_http_client(connect_timeout)?,
+            connect_timeout,
+            nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts, 0)),
+            settings: Arc::new(settings),
+        })
+    }
+
+    /// Returns a pool that shares the nodes and the selection with this pool, but not the connections. Each async
+    /// runtime needs its own connections. Fails like [`Self::new`].
+    pub fn with_own_connections(&self) -> Result<NodePool, SettingsError> {
+        Ok(NodePool {
+            http: self.settings.build_http_client(self.connect_timeout)?,
+            connect_timeout: self.connect_timeout,
+            settings: Arc::clone(&self.settings),
+            nodes: self.nodes.clone(),
+        })
+    }
+
+    /// Returns the settings that the pool was created with.
+    pub fn settings(&self) -> &ClientSettings {
+        &self.settings
+    }
+
+    /// Returns all known nodes.
+    pub fn hosts(&self) -> Vec<String> {
+        self.nodes.borrow().all.iter().map(|node| node.host.clone()).collect()
+    }
+
+    /// Returns the node that should receive the next request.
+    pub fn current_host(&self) -> String {
+        self.nodes.borrow().current_host().to_owned()
+    }
+
+    /// Returns the URL of `path` on `host`. `path` may include a query string, and has no leading slash.
+    pub fn url(&self, host: &str, path: &str) -> String {
+        let endpoints = &self.settings.endpoints;
+        format!("{}://{host}{}{path}", endpoints.scheme.name(), endpoints.prefix)
+    }
+
+    /// Starts a request with the configured credentials.
+    pub fn request(&self, method: Method, url: &str) -> RequestBuilder {
+        let request = self.anonymous_request(method, url);
+        match &self.settings.credentials {
+            Some(credentials) => request.header(AUTHORIZATION, credentials.header_value()),
+            None => request,
+        }
+    }
+
+    /// Starts a request without the configured credentials.
+    pub fn anonymous_request(&self, method: Method, url: &str) -> RequestBuilder {
+        self.http.request(method, url)
+    }
+
+    /// Selects the next node after a request to `host` has failed, unless another node has been selected since.
+    pub fn fail_over_from(&self, host: &str) {
+        self.nodes.send_modify(|nodes| nodes.fail_over_from(host));
+    }
+
+    /// Returns a log index that the cluster has reached recently, for use with a new idempotency key. `None` means that
+    /// idempotency keys must not be relied on, because nodes that report no index may not support them.
+    pub fn recent_log_index(&self) -> Option<u64> {
+        let (index, fetched_at) = self.nodes.borrow().log_index?;
+        (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)
+    }
+
+    /// Fetches the cluster membership from the current node, and updates the pool. Returns `false` if the node gave no
+    /// usable response within `timeout`.
+    pub async fn discover(&self, timeout: Duration) -> bool {
+        // The node must stop waiting for unreachable members well before this request times out.
+        let path = format!("nodes?ver=2&nonvoters&timeout={}ms", timeout.as_millis() / 3);
+        let request = self.request(Method::GET, &self.url(&self.current_host(), &path));
+        let fetch = async {
+            let response = request.timeout(timeout).send().await.ok()?;
+            match response.status() {
+                StatusCode::OK => parse_members(&response.bytes().await.ok()?).ok(),
+                // The node may still be starting, so this response reveals nothing about the cluster.
+                status if status.is_server_error() => None,
+                // Typically the user is not authorized to list the members. Continue with only the configured nodes.
+                _ => Some(Vec::new()),
+            }
+        };
+        fetch.await.map(|members| self.set_members(&members)).is_some()
+    }
+
+    /// Replaces the discovered nodes with the voters in `members`.
+    ///
+    /// Read replicas are excluded, because they would forward most requests to the leader anyway. So are nodes with
+    /// another URL scheme, so that nothing is sent in plaintext if TLS is configured. Nothing is discovered behind a URL
+    /// prefix, where a reverse proxy chooses the node, or in a single-node cluster, whose node is already known.
+    pub fn set_members(&self, members: &[Member]) {
+        let endpoints = &self.settings.endpoints;
+        let scheme = format!("{}://", endpoints.scheme.name());
+        let can_discover = endpoints.prefix == "/" && members.len() > 1;
+        let voters = members.iter().filter(|member| member.voter && can_discover);
+        let voters = voters.map(|member| (member.id.as_str(), member.api_addr.strip_prefix(&scheme)));
+        let index = members.iter().filter_map(|member| member.applied_index).max();
+        self.nodes.send_modify(|nodes| {
+            nodes.log_index = index.map(|index| (index, Instant::now()));
+            nodes.set_voters(&endpoints.hosts, voters);
+        });
+    }
+
+    /// Waits until [`Self::monitor`] finds `host` unresponsive and another node ready.
+    pub async fn wait_until_unresponsive(&self, host: &str) {
+        let should_fail_over = |nodes: &NodeList| {
+            let is_unresponsive = |node: &Node| node.host == host && node.health == Health::Unresponsive;
+            nodes.all.iter().any(is_unresponsive) && nodes.all.iter().any(|node| node.health == Health::Ready)
+        };
+        // `wait_for` fails only if the channel's sender is dropped, which cannot happen because `self` owns the sender.
+        let _ = self.nodes.subscribe().wait_for(should_fail_over).await;
+    }
+
+    /// Waits until [`Self::monitor`] has checked every node once, and has tried to discover the others.
+    pub async fn wait_until_initialized(&self) {
+        let _ = self.nodes.subscribe().wait_for(|nodes| nodes.is_initialized).await;
+    }
+
+    /// Checks the health of the nodes and refreshes the membership in a loop. Reports changes to `log`.
+    pub async fn monitor(&self, log: impl Fn(&str)) -> Infallible {
+        let mut last_discovery: Option<Instant> = None;
+        let mut last_summary = String::new();
+        let mut had_index = true;
+        loop {
+            self.check_all_nodes().await;
+            let is_discovery_due = last_discovery.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL);
+            if is_discovery_due && self.discover(HEALTH_CHECK_TIMEOUT).await {
+                last_discovery = Some(Instant::now());
+                let has_index = self.recent_log_index().is_some();
+                if had_index && !has_index {
+                    log(NO_LOG_INDEX_WARNING);
+                }
+                had_index = has_index;
+            }
+            let summary = self.status_message();
+            if last_summary != summary {
+                log(&summary);
+                last_summary = summary;
+            }
+            self.nodes
+                .send_if_modified(|nodes| !std::mem::replace(&mut nodes.is_initialized, true));
+            tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Returns a log message that identifies the current node, or reports that no node is ready.
+    fn status_message(&self) -> String {
+        let (hosts, nodes) = (self.hosts().join(", "), self.nodes.borrow());
+        match nodes.all[nodes.current].health {
+            Health::Ready => format!("forwarding requests to {}", nodes.current_host()),
+            _ => format!("no node is ready, so requests will wait; nodes checked: {hosts}"),
+        }
+    }
+
+    /// Checks all nodes concurrently, and records each result as it arrives.
+    async fn check_all_nodes(&self) {
+        let hosts = self.hosts();
+        let mut checks: FuturesUnordered<_> = hosts.iter().map(|host| self.check_health(host)).collect();
+        while let Some((host, health)) = checks.next().await {
+            self.nodes.send_if_modified(|nodes| nodes.set_health(host, health));
+        }
+        self.nodes.send_if_modified(NodeList::switch_to_ready_node);
+    }
+
+    async fn check_health<'h>(&self, host: &'h str) -> (&'h str, Health) {
+        let request = self.request(Method::GET, &self.url(host, "readyz"));
+        let health = match request.timeout(HEALTH_CHECK_TIMEOUT).send().await {
+            Ok(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
+            Ok(_) => Health::Ready,
+            Err(error) if error.is_timeout() => Health::Unresponsive,
+            Err(_) => Health::Unready,
+        };
+        (host, health)
+    }
+}
+
+/// The result of a health check, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Health {
+    /// The node accepts requests, or has not been checked.
+    Ready,
+    /// The node reports that it is not ready, or refuses connections.
+    Unready,
+    /// The health check timed out.
+    Unresponsive,
+}
+
+struct Node {
+    host: String,
+    health: Health,
+}
+
+/// The nodes in failover order, and their health.
+pub(crate) struct NodeList {
+    /// Never empty.
+    all: Vec<Node>,
+    /// Index in `all` of the node that receives requests.
+    pub current: usize,
+    /// The hosts of the cluster's voters, by node ID.
+    voter_hosts: HashMap<String, String>,
+    /// A log index that the cluster has reached, and when it was fetched.
+    log_index: Option<(u64, Instant)>,
+    /// True once the first round of health checks and discovery has finished.
+    is_initialized: bool,
+}
+
+impl NodeList {
+    pub fn new(hosts: &[String], current: usize) -> NodeList {
+        let ready = |host: &String| Node {
+            host: host.clone(),
+            health: Health::Ready,
+        };
+        NodeList {
+            all: hosts.iter().map(ready).collect(),
+            current,
+            voter_hosts: HashMap::new(),
+            log_index: None,
+            is_initialized: false,
+        }
+    }
+
+    pub fn current_host(&self) -> &str {
+        &self.all[self.current].host
+    }
+
+    /// Sets the health of `host`. Returns whether the health changed.
+    fn set_health(&mut self, host: &str, health: Health) -> bool {
+        let known = self.all.iter_mut().find(|node| node.host == host);
+        known.is_some_and(|node| std::mem::replace(&mut node.health, health) != health)
+    }
+
+    fn fail_over_from(&mut self, host: &str) {
+        if self.current_host() == host {
+            self.switch_to_next();
+        }
+    }
+
+    /// Switches to the next node in the list that is ready. If there is none, switches to the next node that at least
+    /// responds, because it may be about to elect a leader.
+    pub fn switch_to_next(&mut self) {
+        let count = self.all.len();
+        let others = (1..count).map(|step| (self.current + step) % count);
+        let next = others.min_by_key(|at| self.all[*at].health);
+        self.current = next.unwrap_or(self.current);
+    }
+
+    /// Switches to the first ready node if the current node is not ready. Returns whether it switched.
+    fn switch_to_ready_node(&mut self) -> bool {
+        let ready = self.all.iter().position(|node| node.health == Health::Ready);
+        let ready = ready.filter(|_| self.all[self.current].health != Health::Ready);
+        ready.map(|ready| self.current = ready).is_some()
+    }
+
+    /// Replaces the nodes with the `configured` hosts and the `voters`, each a node ID and its host. Preserves the
+    /// selection and the health of the nodes that remain.
+    fn set_voters<'v>(&mut self, configured: &[String], voters: impl Iterator<Item = (&'v str, Option<&'v str>)>) {
+        let mut before = std::mem::take(&mut self.voter_hosts);
+        let mut hosts = configured.to_vec();
+        for (id, host) in voters {
+            // An unreachable member is listed without a URL, so keep its host from the previous refresh.
+            if let Some(host) = host.map(str::to_owned).or_else(|| before.remove(id)) {
+                hosts.push(host.clone());
+                self.voter_hosts.insert(id.to_owned(), host);
+            }
+        }
+        let current = self.current_host().to_owned();
+        let mut known: HashMap<String, Health> = self.all.drain(..).map(|node| (node.host, node.health)).collect();
+        for host in hosts {
+            if self.all.iter().all(|node| node.host != host) {
+                let health = known.remove(&host).unwrap_or(Health::Ready);
+                self.all.push(Node { host, health });
+            }
+        }
+        self.current = self.all.iter().position(|node| node.host == current).unwrap_or(0);
+    }
+}
+
+/// A cluster member as reported by `/nodes`. Some fields are empty if the member is unreachable, or if the server is
+/// rqlite, which does not report Quorlite's additional fields.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct Member {
+    /// Node ID.
+    pub id: String,
+    /// URL of the node's HTTP API.
+    pub api_addr: String,
+    /// Inter-node address.
+    pub addr: String,
+    /// The version that the node runs.
+    pub version: String,
+    /// Whether the node counts toward the quorum.
+    pub voter: bool,
+    /// Whether the node responded.
+    pub reachable: bool,
+    /// Whether the node is the leader.
+    pub leader: bool,
+    /// Whether the node will become a voter once it has caught up with the leader.
+    pub catching_up: bool,
+    /// Why the node is quarantined (it stopped serving because its data is corrupt or has diverged). Empty if the node
+    /// is not quarantined.
+    pub quarantine: String,
+    /// Index of the last log entry that the node applied.
+    pub applied_index: Option<u64>,
+    /// Why the node is unreachable.
+    pub error: String,
+}
+
+/// Parses the response from [`MEMBERS_PATH`].
+pub fn parse_members(response: &[u8]) -> serde_json::Result<Vec<Member>> {
+    #[derive(Deserialize)]
+    struct Nodes {
+        nodes: Vec<Member>,
+    }
+    serde_json::from_slice(response).map(|response: Nodes| response.nodes)
+}

@@ -1,0 +1,93 @@
+//! Tests node discovery, selection and failover.
+
+use super::*;
+use crate::settings::{ClientTlsOptions, Endpoints};
+
+fn make_list(names: &[&str]) -> NodeList {
+    NodeList::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(), 0)
+}
+
+fn make_pool(hosts: &str) -> NodePool {
+    let settings = ClientSettings {
+        endpoints: Endpoints::parse(hosts).unwrap(),
+        credentials: None,
+        timeout: Duration::MAX,
+        tls: ClientTlsOptions::default(),
+    };
+    NodePool::new(settings, Duration::from_secs(1)).unwrap()
+}
+
+/// Sets the pool's members to voters with the given IDs and URLs, and returns the pool's hosts.
+fn set_voters(pool: &NodePool, voters: &[(&str, &str)]) -> Vec<String> {
+    let member = |(id, url): &(&str, &str)| Member {
+        id: (*id).to_owned(),
+        api_addr: (*url).to_owned(),
+        voter: true,
+        ..Member::default()
+    };
+    pool.set_members(&voters.iter().map(member).collect::<Vec<_>>());
+    pool.hosts()
+}
+
+#[test]
+fn failover_selects_the_next_ready_node_and_stays_there() {
+    let mut nodes = make_list(&["a", "b", "c"]);
+    nodes.set_health("b", Health::Unready);
+    nodes.set_health("a", Health::Unready);
+    nodes.fail_over_from("a");
+    assert_eq!(nodes.current_host(), "c");
+    // A late failure on the previous node does not cause another failover.
+    nodes.fail_over_from("a");
+    assert_eq!(nodes.current_host(), "c");
+    nodes.set_health("a", Health::Ready);
+    assert!(!nodes.switch_to_ready_node());
+    nodes.set_health("c", Health::Unresponsive);
+    assert!(nodes.switch_to_ready_node());
+    assert_eq!(nodes.current_host(), "a");
+}
+
+#[test]
+fn responsive_nodes_are_tried_round_robin_if_none_is_ready() {
+    let mut nodes = make_list(&["a", "b", "c", "d"]);
+    for host in ["a", "b", "d"] {
+        nodes.set_health(host, Health::Unready);
+    }
+    nodes.set_health("c", Health::Unresponsive);
+    for expected in ["b", "d", "a", "b"] {
+        nodes.switch_to_next();
+        assert_eq!(nodes.current_host(), expected);
+    }
+}
+
+#[test]
+fn discovered_nodes_follow_configured_nodes_and_are_removed_when_they_leave() {
+    let pool = make_pool("a:1,b:1");
+    let voters = [
+        ("2", "http://b:1"),
+        ("3", "http://c:1"),
+        ("4", "http://d:1"),
+        ("5", "https://tls:1"),
+    ];
+    assert_eq!(set_voters(&pool, &voters), ["a:1", "b:1", "c:1", "d:1"]);
+    pool.fail_over_from("a:1");
+    pool.fail_over_from("b:1");
+    let voters = [("5", "http://e:1"), ("3", "http://c:1")];
+    assert_eq!(set_voters(&pool, &voters), ["a:1", "b:1", "e:1", "c:1"]);
+    assert_eq!(pool.current_host(), "c:1");
+    assert_eq!(set_voters(&pool, &voters[..1]), ["a:1", "b:1"]);
+    assert_eq!(pool.current_host(), "a:1");
+}
+
+#[test]
+fn unreachable_member_keeps_its_host() {
+    let pool = make_pool("a:1");
+    let (first, unreachable) = (("1", "http://a:1"), ("2", ""));
+    assert_eq!(set_voters(&pool, &[first, ("2", "http://b:1")]), ["a:1", "b:1"]);
+    assert_eq!(set_voters(&pool, &[first, unreachable]), ["a:1", "b:1"]);
+    assert_eq!(set_voters(&pool, &[first]), ["a:1"]);
+    assert_eq!(
+        set_voters(&pool, &[first, unreachable]),
+        ["a:1"],
+        "after leaving, the ID may belong to a different node"
+    );
+}

@@ -1,0 +1,127 @@
+//! Decides whether a failed request may be sent again.
+//!
+//! Invariants:
+//!
+//! * A write that may have been applied is resent only with an idempotency key (invariant D9).
+//! * A request may be what crashed its node. It is therefore executed by at most two nodes that fail before they
+//!   respond, so that it cannot take down one node after another.
+
+use std::time::{Duration, Instant};
+
+use crate::settings::root_cause;
+
+#[cfg(test)]
+mod tests;
+
+/// Delay before the first retry. It doubles with each retry, up to [`BACKOFF_MAX`].
+const BACKOFF_MIN: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
+
+/// Minimum delay after [`AttemptFailure::Lost`]. The other nodes need a moment to notice that the leader has crashed.
+/// Until then, they would forward the request to it, and the same crash would count twice.
+const LOST_BACKOFF_MIN: Duration = Duration::from_millis(100);
+
+/// Number of lost attempts after which a request is no longer executed.
+const LOST_ATTEMPTS_MAX: u32 = 2;
+
+/// Why a request received no complete response.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum TransportError {
+    /// The connection could not be established, so the request was not sent. The message starts with the node's address.
+    #[error("{0}")]
+    Connect(String),
+    /// The connection was lost, so the request may have taken effect.
+    #[error("{0}")]
+    ConnectionLost(String),
+}
+
+/// The message omits the URL, because its query string may contain SQL or a ticket.
+impl From<reqwest::Error> for TransportError {
+    fn from(error: reqwest::Error) -> TransportError {
+        let host = error.url().map(|url| format!("{}: ", url.authority()));
+        let is_connect = error.is_connect();
+        let reason = root_cause(&error.without_url());
+        match is_connect {
+            true => TransportError::Connect(format!("{}{reason}", host.unwrap_or_default())),
+            false => TransportError::ConnectionLost(reason),
+        }
+    }
+}
+
+/// How an attempt failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AttemptFailure {
+    /// The attempt definitely had no effect, e.g. because the connection was refused or the node has no leader.
+    NoEffect,
+    /// The outcome is unknown, but nothing suggests a crash, e.g. because the node is frozen.
+    Timeout,
+    /// The outcome is unknown because a node failed while it was handling the attempt.
+    Lost,
+}
+
+/// When a request can safely be resent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetryPolicy {
+    /// Repeating the request is harmless, e.g. because it does not change any data.
+    Always,
+    /// The request has an idempotency key that someone else may still want to retry with.
+    WithIdempotencyKey,
+    /// The request has an idempotency key that only this process uses. Once the request must no longer be executed, it
+    /// can still be sent to [resolve](Retry::must_only_resolve) its outcome.
+    WithPrivateKey,
+    /// A retry is safe only if all earlier attempts definitely had no effect.
+    IfNoEffect,
+}
+
+/// The retry state of one request.
+#[derive(Debug)]
+pub struct Retry {
+    policy: RetryPolicy,
+    timeout: Duration,
+    first_failed_at: Option<Instant>,
+    backoff: Duration,
+    lost_attempts: u32,
+    is_outcome_unknown: bool,
+}
+
+impl Retry {
+    /// Allows retries for `timeout` after the first failure.
+    pub fn new(policy: RetryPolicy, timeout: Duration) -> Retry {
+        Retry {
+            policy,
+            timeout,
+            first_failed_at: None,
+            backoff: BACKOFF_MIN,
+            lost_attempts: 0,
+            is_outcome_unknown: false,
+        }
+    }
+
+    /// Records a failed attempt. Returns the delay before the next attempt, or `None` if there must be none.
+    pub fn next_delay(&mut self, failure: AttemptFailure) -> Option<Duration> {
+        self.is_outcome_unknown |= failure != AttemptFailure::NoEffect;
+        let mut delay = self.backoff;
+        self.backoff = BACKOFF_MAX.min(delay * 2);
+        if failure == AttemptFailure::Lost {
+            self.lost_attempts += 1;
+            delay = delay.max(LOST_BACKOFF_MIN);
+        }
+        let is_safe = match self.policy {
+            RetryPolicy::Always | RetryPolicy::WithIdempotencyKey => !self.must_only_resolve(),
+            RetryPolicy::WithPrivateKey => true,
+            RetryPolicy::IfNoEffect => !self.is_outcome_unknown,
+        };
+        let elapsed = self.first_failed_at.get_or_insert_with(Instant::now).elapsed();
+        (is_safe && elapsed + delay < self.timeout).then_some(delay)
+    }
+
+    /// Returns whether a failed attempt may have changed data.
+    pub fn may_have_taken_effect(&self) -> bool {
+        self.is_outcome_unknown && self.policy != RetryPolicy::Always
+    }
+
+    /// Returns whether the next attempt must only look up the outcome of earlier attempts, without executing anything.
+    pub fn must_only_resolve(&self) -> bool {
+        self.lost_attempts >= LOST_ATTEMPTS_MAX
+    }
+}

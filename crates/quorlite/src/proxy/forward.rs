@@ -1,0 +1,320 @@
+//! Sends a request to one node after another, and passes the response on to the client.
+//!
+//! A retry is triggered when no complete response arrives, or when an endpoint that accesses the database reports that
+//! the request was not executed or that its outcome is unknown.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::{AttemptFailure, NodePool, Retry, TransportError};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use hyper::body::{Frame, Incoming};
+use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::upgrade::OnUpgrade;
+use hyper::{Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
+use ring::rand::SecureRandom as _;
+use serde::Deserialize;
+use tokio::sync::Semaphore;
+
+use crate::proxy::events::EventSplitter;
+use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_beginning, remove_hop_by_hop_headers};
+
+/// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
+/// released.
+const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Number of response bytes to buffer before forwarding a response to the client. Buffering lets the proxy detect
+/// truncated responses and retryable errors while it can still retry. The response to a request that failed as a whole
+/// fits into this buffer.
+const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
+/// Delay before an event stream that a node has ended is reopened, so that unavailable nodes cause no busy loop.
+const REOPEN_DELAY: Duration = Duration::from_millis(100);
+
+const INVALID_HOST_MESSAGE: &str = "invalid Host header; connect to this proxy as localhost\n";
+const OUTCOME_UNKNOWN_MESSAGE: &str =
+    "timed out waiting for a response: the request may or may not have taken effect\n";
+
+/// The body of a response to the client.
+type ProxyBody = UnsyncBoxBody<Bytes, io::Error>;
+
+/// The body of a node's response.
+struct NodeBody {
+    /// The beginning of the body, or all of it.
+    buffered: Bytes,
+    /// The node's host and the rest of the body, unless the whole body is buffered.
+    rest: Option<(String, reqwest::Body)>,
+}
+
+/// Forwards each request to a node, and fails over to other nodes until a response can be returned to the client.
+pub struct Forwarder {
+    nodes: Arc<NodePool>,
+    retry_timeout: Duration,
+    is_loopback: bool,
+    /// One permit per available byte of [`TOTAL_BUFFER_BYTES_MAX`].
+    buffer_budget: Arc<Semaphore>,
+    /// A random prefix that is generated at startup. Each idempotency key consists of this prefix and the next value of
+    /// `key_counter`, which makes keys unique across proxy processes.
+    key_prefix: String,
+    key_counter: AtomicU64,
+}
+
+impl Forwarder {
+    /// Creates a forwarder that retries each request for up to `retry_timeout`. `is_loopback` is true if the proxy
+    /// listens on a loopback address.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the system's random number generator fails.
+    pub fn new(nodes: Arc<NodePool>, retry_timeout: Duration, is_loopback: bool) -> anyhow::Result<Self> {
+        let mut random = [0; 16];
+        let filled = ring::rand::SystemRandom::new().fill(&mut random);
+        filled.map_err(|_| anyhow::anyhow!("could not generate a random idempotency key prefix"))?;
+        Ok(Self {
+            nodes,
+            retry_timeout,
+            is_loopback,
+            buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
+            key_prefix: format!("proxy-{:032x}", u128::from_le_bytes(random)),
+            key_counter: AtomicU64::new(0),
+        })
+    }
+
+    /// Forwards `request`, and returns the response for the client. Dropping the future closes the connection to the
+    /// node, which cancels the request.
+    pub async fn forward(self: Arc<Self>, request: Request<Incoming>) -> Response<ProxyBody> {
+        let (mut head, body) = request.into_parts();
+        if self.is_loopback && is_dns_rebinding(&head) {
+            return self.stream_to_client(text_response(StatusCode::FORBIDDEN, INVALID_HOST_MESSAGE));
+        }
+        let client_upgrade = head.extensions.remove::<OnUpgrade>();
+        let mut request = match PendingRequest::read(head, body, &self.buffer_budget, || self.generate_key()).await {
+            Ok(request) => request,
+            Err(error) => {
+                let text = format!("could not read the request: {error}\n");
+                return self.stream_to_client(text_response(StatusCode::BAD_REQUEST, &text));
+            }
+        };
+        let retry = Retry::new(request.policy, self.retry_timeout);
+        let mut response = self.send_with_retry(&mut request, retry).await;
+        if response.status() == StatusCode::SWITCHING_PROTOCOLS
+            && let Some((host, _)) = response.body_mut().rest.take()
+            && let Some(upgrades) = client_upgrade.zip(response.extensions_mut().remove::<OnUpgrade>())
+        {
+            tokio::spawn(run_tunnel(Arc::clone(&self.nodes), host, upgrades));
+        }
+        match EventSplitter::for_response(response.headers()) {
+            Some(splitter) if request.is_buffered => {
+                // The stream may outlast the response of this node.
+                response.headers_mut().remove(CONTENT_LENGTH);
+                response.map(|body| self.stream_events(request, splitter, body))
+            }
+            _ => self.stream_to_client(response),
+        }
+    }
+
+    /// Returns a new idempotency key and a recent log index, or `None` if the nodes may not support keys.
+    fn generate_key(&self) -> Option<(HeaderValue, u64)> {
+        let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
+        let key = HeaderValue::try_from(format!("{}-{number}", self.key_prefix));
+        key.ok().zip(self.nodes.recent_log_index())
+    }
+
+    /// Sends `request` until a node's response is final or `retry` allows no further attempt.
+    async fn send_with_retry(&self, request: &mut PendingRequest, mut retry: Retry) -> Response<NodeBody> {
+        loop {
+            let host = self.nodes.current_host();
+            let received = tokio::select! {
+                received = self.send_to_node(&host, request, &retry) => Some(received),
+                () = self.nodes.wait_until_unresponsive(&host) => None,
+            };
+            let has_responded = matches!(received, Some(Ok(_)));
+            let (failure, response) = match received {
+                Some(Ok(response)) => match find_failure(&response).filter(|_| request.accesses_database()) {
+                    Some(failure) => (failure, response),
+                    None => return response,
+                },
+                Some(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
+                Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, no_response_from(&host)),
+                None => (AttemptFailure::Timeout, no_response_from(&host)),
+            };
+            // A node that reports a lost attempt has noticed that the leader failed, which other nodes may not have.
+            if !(has_responded && failure == AttemptFailure::Lost) {
+                self.nodes.fail_over_from(&host);
+            }
+            match retry.next_delay(failure).filter(|_| request.is_buffered) {
+                Some(delay) => tokio::time::sleep(delay).await,
+                // This attempt had no effect, but an earlier one may have.
+                None if failure == AttemptFailure::NoEffect && retry.may_have_taken_effect() => {
+                    return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
+                }
+                None => return response,
+            }
+        }
+    }
+
+    async fn send_to_node(
+        &self,
+        host: &str,
+        request: &mut PendingRequest,
+        retry: &Retry,
+    ) -> Result<Response<NodeBody>, TransportError> {
+        let (headers, body) = request.start_attempt(retry);
+        let target = request.head.uri.path_and_query().map_or("/", |target| target.as_str());
+        let url = self.nodes.url(host, target.strip_prefix('/').unwrap_or(target));
+        let sending = self.nodes.anonymous_request(request.head.method.clone(), &url);
+        let (mut head, body) = Response::from(sending.headers(headers).body(body).send().await?).into_parts();
+        let is_upgrade = head.status == StatusCode::SWITCHING_PROTOCOLS;
+        if !is_upgrade {
+            remove_hop_by_hop_headers(&mut head.headers);
+        }
+        let (buffered, rest) = match is_upgrade || EventSplitter::for_response(&head.headers).is_some() {
+            true => (Bytes::new(), Some(body)),
+            false => read_beginning(body, RESPONSE_BUFFER_BYTES_MAX).await?,
+        };
+        let rest = rest.map(|rest| (host.to_owned(), rest));
+        Ok(Response::from_parts(head, NodeBody { buffered, rest }))
+    }
+
+    /// Returns the next chunk of a body from `host`, or `None` at its end. Fails if the connection is lost or the node
+    /// becomes unresponsive.
+    async fn read_chunk(&self, (host, body): &mut (String, reqwest::Body)) -> Result<Option<Bytes>, AttemptFailure> {
+        tokio::select! {
+            biased;
+            frame = body.frame() => {
+                let frame = frame.transpose().map_err(|_| AttemptFailure::Lost)?;
+                Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+            }
+            () = self.nodes.wait_until_unresponsive(host) => Err(AttemptFailure::Timeout),
+        }
+    }
+
+    /// Passes a response on as it arrives. If the node fails, the connection to the client is closed.
+    fn stream_to_client(self: Arc<Self>, response: Response<NodeBody>) -> Response<ProxyBody> {
+        response.map(|NodeBody { buffered, rest }| {
+            let Some(rest) = rest else {
+                return Full::new(buffered).map_err(|never| match never {}).boxed_unsync();
+            };
+            let rest = stream::try_unfold((self, rest), |(forwarder, mut rest)| async move {
+                let chunk = forwarder.read_chunk(&mut rest).await;
+                let chunk = chunk.map_err(|_| io::Error::from(io::ErrorKind::UnexpectedEof))?;
+                Ok(chunk.map(|chunk| (chunk, (forwarder, rest))))
+            });
+            into_body(stream::iter([Ok(buffered)]).chain(rest))
+        })
+    }
+
+    /// Passes a change feed or a live query on, and continues it on another node whenever its node fails or stops.
+    fn stream_events(self: Arc<Self>, request: PendingRequest, splitter: EventSplitter, body: NodeBody) -> ProxyBody {
+        let events = EventStream {
+            forwarder: self,
+            request,
+            splitter,
+            source: body.rest,
+        };
+        into_body(stream::unfold(events, |mut events| async move {
+            Some((Ok(events.next_events().await?), events))
+        }))
+    }
+}
+
+/// A change feed or live query that is being passed on to a client.
+struct EventStream {
+    forwarder: Arc<Forwarder>,
+    request: PendingRequest,
+    splitter: EventSplitter,
+    /// The current node and its response.
+    source: Option<(String, reqwest::Body)>,
+}
+
+impl EventStream {
+    /// Returns one or more complete events, or `None` if the stream cannot be continued.
+    async fn next_events(&mut self) -> Option<Bytes> {
+        loop {
+            let source = self.source.as_mut()?;
+            let failure = match self.forwarder.read_chunk(source).await {
+                Ok(Some(chunk)) => match self.splitter.push(&chunk) {
+                    events if events.is_empty() => continue,
+                    events => return Some(events),
+                },
+                Ok(None) => AttemptFailure::NoEffect,
+                Err(failure) => failure,
+            };
+            let (host, _) = self.source.take()?;
+            if !self.splitter.prepare_to_resume(&mut self.request.head) {
+                return None;
+            }
+            self.forwarder.nodes.fail_over_from(&host);
+            // A live query may be what crashed the node, so the failure counts toward the limit on attempts.
+            let mut retry = Retry::new(self.request.policy, self.forwarder.retry_timeout);
+            tokio::time::sleep(retry.next_delay(failure)?.max(REOPEN_DELAY)).await;
+            let response = self.forwarder.send_with_retry(&mut self.request, retry).await;
+            // After an error, e.g. an expired ticket, the client receives that error when it reconnects.
+            EventSplitter::for_response(response.headers())?;
+            self.source = response.into_body().rest;
+        }
+    }
+}
+
+/// Copies the bytes of a WebSocket in both directions, until either side closes it or the node becomes unresponsive.
+async fn run_tunnel(nodes: Arc<NodePool>, host: String, (client, node): (OnUpgrade, OnUpgrade)) {
+    let Ok((client, node)) = tokio::try_join!(client, node) else {
+        return;
+    };
+    let (mut client, mut node) = (TokioIo::new(client), TokioIo::new(node));
+    tokio::select! {
+        _ = tokio::io::copy_bidirectional(&mut client, &mut node) => {}
+        () = nodes.wait_until_unresponsive(&host) => {}
+    }
+}
+
+/// Returns the failure that a node's response reports, if another attempt could succeed.
+fn find_failure(response: &Response<NodeBody>) -> Option<AttemptFailure> {
+    /// The top-level `code` field is present only if the request as a whole failed.
+    #[derive(Deserialize)]
+    struct Failure<'a> {
+        code: &'a str,
+    }
+    let NodeBody { buffered, rest } = response.body();
+    match response.status() {
+        StatusCode::SERVICE_UNAVAILABLE => return Some(AttemptFailure::NoEffect),
+        StatusCode::BAD_GATEWAY => return Some(AttemptFailure::Lost),
+        // Most responses contain no error code, so search for the field name before parsing the JSON.
+        _ if rest.is_some() || !buffered.windows(6).any(|word| word == b"\"code\"") => return None,
+        _ => {}
+    }
+    match serde_json::from_slice::<Failure<'_>>(buffered).ok()?.code {
+        "not_appended" => Some(AttemptFailure::NoEffect),
+        "outcome_unknown" => Some(AttemptFailure::Lost),
+        _ => None,
+    }
+}
+
+fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> ProxyBody {
+    StreamBody::new(chunks.map_ok(Frame::data)).boxed_unsync()
+}
+
+fn unreachable_response(reason: &str) -> Response<NodeBody> {
+    let text = format!("could not connect to any node (last tried {reason}); the request had no effect\n");
+    let mut response = text_response(StatusCode::SERVICE_UNAVAILABLE, &text);
+    response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(1));
+    response
+}
+
+fn no_response_from(host: &str) -> Response<NodeBody> {
+    let text = format!("no complete response from {host}: the request may or may not have taken effect\n");
+    text_response(StatusCode::BAD_GATEWAY, &text)
+}
+
+fn text_response(status: StatusCode, message: &str) -> Response<NodeBody> {
+    let buffered = Bytes::from(message.to_owned());
+    let mut response = Response::new(NodeBody { buffered, rest: None });
+    *response.status_mut() = status;
+    let plain = HeaderValue::from_static("text/plain; charset=utf-8");
+    response.headers_mut().insert(CONTENT_TYPE, plain);
+    response
+}

@@ -1,0 +1,247 @@
+//! Prepares a client's request so that it can be sent to one node after another.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use client::{Retry, RetryPolicy};
+use futures_util::{StreamExt as _, stream};
+use http_body_util::{BodyExt as _, BodyStream, StreamBody};
+use hyper::Method;
+use hyper::body::{Body, Frame, Incoming};
+use hyper::header::{
+    self, CONNECTION, CONTENT_LENGTH, EXPECT, HeaderMap, HeaderName, HeaderValue, TE, TRAILER, TRANSFER_ENCODING,
+    UPGRADE,
+};
+use hyper::http::request::Parts;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::client::{SESSION_HEADER, TRANSACTION_HEADER};
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum size of a request body that is buffered for retries. A larger request is sent only once.
+const BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The header with which a client makes its write safe to retry.
+static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
+/// The header with the proxy's idempotency key. Unlike with a client's key, a disconnect still cancels the write.
+static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
+/// The header that carries a log index from before the write was first sent. If keys that were stored after that index
+/// may already have been evicted, a node rejects the retry instead of possibly running the write twice.
+static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// The header that reports whether an earlier attempt may have had an effect, and whether the request may still be
+/// executed. It also prevents a follower from resending the request, so that the proxy can count all attempts.
+static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
+
+/// The libSQL endpoints that run statements.
+const LIBSQL_PATHS: [&str; 6] = [
+    "/",
+    "/v1/execute",
+    "/v1/batch",
+    "/v2/pipeline",
+    "/v3/pipeline",
+    "/v3/cursor",
+];
+
+/// Path prefixes of the endpoints whose POST requests can be repeated harmlessly.
+const REPEATABLE_PATHS: [&str; 5] = ["/db/query", "/db/sql", "/db/subscribe", "/db/ticket", "/db/transaction"];
+
+/// A request that is being forwarded.
+pub struct PendingRequest {
+    /// The method and the URL, and the headers to send to the node.
+    pub head: Parts,
+    /// When the request can be resent.
+    pub policy: RetryPolicy,
+    /// The whole body, or only its beginning if the body is too large to buffer.
+    buffered: Bytes,
+    /// The rest of a body that is too large to buffer, until it is sent.
+    rest: Option<Incoming>,
+    /// Whether the whole body is buffered, so that the request can be sent more than once.
+    pub is_buffered: bool,
+    /// The memory that is reserved for `buffered`.
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+impl PendingRequest {
+    /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the request
+    /// needs an idempotency key and has none, `generate_key` provides the key and a recent log index, or `None` if the
+    /// nodes may not support keys.
+    pub async fn read(
+        mut head: Parts,
+        body: Incoming,
+        budget: &Arc<Semaphore>,
+        generate_key: impl FnOnce() -> Option<(HeaderValue, u64)>,
+    ) -> Result<PendingRequest, hyper::Error> {
+        let mut policy = choose_retry_policy(&head);
+        let is_websocket = is_websocket_upgrade(&head);
+        head.headers = upstream_headers(&head.headers);
+        if is_websocket {
+            head.headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+            head.headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+        }
+        if policy == RetryPolicy::WithIdempotencyKey && !head.headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
+            policy = RetryPolicy::IfNoEffect;
+            if let Some((key, index)) = generate_key() {
+                head.headers.insert(PROXY_KEY_HEADER.clone(), key);
+                head.headers.insert(KEY_SINCE_HEADER.clone(), index.into());
+                policy = RetryPolicy::WithPrivateKey;
+            }
+        }
+        let (buffered, rest, permit) = match body.size_hint().exact() {
+            Some(length) if length > BUFFER_BYTES_MAX as u64 => {
+                head.headers.insert(CONTENT_LENGTH, length.into());
+                (Bytes::new(), Some(body), None)
+            }
+            length => {
+                let reserved = length.map_or(BUFFER_BYTES_MAX as u32, |length| length as u32);
+                // Acquiring the permits fails only if the semaphore is closed, which never happens.
+                let permit = Arc::clone(budget).acquire_many_owned(reserved).await.ok();
+                let (buffered, rest) = read_beginning(body, BUFFER_BYTES_MAX).await?;
+                // A request of unknown length has reserved the maximum, so keep only what its body uses.
+                let permit = permit.and_then(|mut permit| permit.split(buffered.len().min(permit.num_permits())));
+                (buffered, rest, permit)
+            }
+        };
+        Ok(PendingRequest {
+            head,
+            policy,
+            buffered,
+            is_buffered: rest.is_none(),
+            rest,
+            _permit: permit,
+        })
+    }
+
+    /// Returns the headers and the body for the next attempt.
+    pub fn start_attempt(&mut self, retry: &Retry) -> (HeaderMap, reqwest::Body) {
+        let mut headers = self.head.headers.clone();
+        if self.is_buffered
+            && matches!(
+                self.policy,
+                RetryPolicy::WithIdempotencyKey | RetryPolicy::WithPrivateKey
+            )
+        {
+            let attempt = match (retry.must_only_resolve(), retry.may_have_taken_effect()) {
+                (true, _) => "resolve",
+                (false, true) => "resend",
+                (false, false) => "first",
+            };
+            headers.insert(ATTEMPT_HEADER.clone(), HeaderValue::from_static(attempt));
+        }
+        let Some(rest) = self.rest.take() else {
+            return (headers, self.buffered.clone().into());
+        };
+        let frames = stream::iter([Ok(Frame::data(self.buffered.clone()))]).chain(BodyStream::new(rest));
+        (headers, reqwest::Body::wrap(StreamBody::new(frames)))
+    }
+
+    /// Returns whether an error response means that another node should be tried. Other endpoints, such as `/status`,
+    /// describe one specific node, so their responses are returned unchanged.
+    pub fn accesses_database(&self) -> bool {
+        let path = self.head.uri.path();
+        path.starts_with("/db/") || LIBSQL_PATHS.contains(&path)
+    }
+}
+
+/// Reads `body` until it ends or more than `bytes_max` bytes have arrived. Returns these bytes, and the body if it has
+/// not ended.
+pub async fn read_beginning<B>(mut body: B, bytes_max: usize) -> Result<(Bytes, Option<B>), B::Error>
+where
+    B: Body<Data = Bytes> + Unpin,
+{
+    let mut beginning = BytesMut::new();
+    while let Some(frame) = body.frame().await {
+        let Ok(chunk) = frame?.into_data() else { continue };
+        if beginning.is_empty() && body.is_end_stream() {
+            return Ok((chunk, None));
+        }
+        beginning.extend_from_slice(&chunk);
+        if beginning.len() > bytes_max {
+            return Ok((beginning.freeze(), Some(body)));
+        }
+    }
+    Ok((beginning.freeze(), None))
+}
+
+fn choose_retry_policy(head: &Parts) -> RetryPolicy {
+    let path = head.uri.path();
+    let query = head.uri.query().unwrap_or_default();
+    let has_parameter = |wanted: &str| form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == wanted);
+    let is_write = path.starts_with("/db/request") || (path.starts_with("/db/execute") && !has_parameter("queue"));
+    let runs_statements = is_write || path.starts_with("/db/query");
+    if runs_statements && head.headers.contains_key(SESSION_HEADER) {
+        // Even a query needs a key, because the session may have an open transaction.
+        RetryPolicy::WithIdempotencyKey
+    } else if runs_statements && head.headers.contains_key(TRANSACTION_HEADER) {
+        // Without the session's state, a node cannot detect a repeated statement in a transaction.
+        RetryPolicy::IfNoEffect
+    } else if head.method.is_safe() || REPEATABLE_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
+        RetryPolicy::Always
+    } else if head.method == Method::POST && (is_write || LIBSQL_PATHS.contains(&path)) {
+        RetryPolicy::WithIdempotencyKey
+    } else {
+        RetryPolicy::IfNoEffect
+    }
+}
+
+fn is_websocket_upgrade(head: &Parts) -> bool {
+    let protocol = head.headers.get(UPGRADE);
+    head.method == Method::GET && protocol.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"websocket"))
+}
+
+/// Removes hop-by-hop headers, which apply only to a single connection.
+pub fn remove_hop_by_hop_headers(headers: &mut HeaderMap) {
+    let named: Vec<HeaderName> = headers
+        .get_all(CONNECTION)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','))
+        .filter_map(|name| name.trim().parse().ok())
+        .collect();
+    let always = [CONNECTION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE];
+    for name in named.iter().chain(&always) {
+        headers.remove(name);
+    }
+    headers.remove("keep-alive");
+}
+
+/// Returns the client's headers to send to the node, excluding the headers that apply only to the connection between
+/// the client and the proxy.
+fn upstream_headers(headers: &HeaderMap) -> HeaderMap {
+    let mut headers = headers.clone();
+    remove_hop_by_hop_headers(&mut headers);
+    for name in [
+        &header::HOST,
+        &CONTENT_LENGTH,
+        &EXPECT,
+        &PROXY_KEY_HEADER,
+        &ATTEMPT_HEADER,
+    ] {
+        headers.remove(name);
+    }
+    headers
+}
+
+/// Returns whether the request may be a DNS rebinding attack. In this attack, a website points its own domain name at
+/// this machine, so that its scripts can access the database through the user's browser. The `Host` header then
+/// contains the site's name instead of an IP address or `localhost`.
+pub fn is_dns_rebinding(head: &Parts) -> bool {
+    let requested = match head.uri.authority() {
+        Some(authority) => authority.as_str(),
+        // `?` is neither an IP address nor `localhost`, so a `Host` header that is not ASCII is rejected.
+        None => head
+            .headers
+            .get(header::HOST)
+            .map_or("", |host| host.to_str().unwrap_or("?")),
+    };
+    let host = match requested.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        Some(_) | None => requested,
+    };
+    let is_allowed = host.is_empty()
+        || host.trim_end_matches('.').eq_ignore_ascii_case("localhost")
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    !is_allowed
+}
