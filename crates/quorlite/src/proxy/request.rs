@@ -171,7 +171,9 @@ fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     let has_parameter = |wanted: &str| form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == wanted);
     let is_write = path.starts_with("/db/request") || (path.starts_with("/db/execute") && !has_parameter("queue"));
     let runs_statements = is_write || path.starts_with("/db/query");
-    if runs_statements && head.headers.contains_key(SESSION_HEADER) {
+    if runs_statements && has_parameter("dry_run") {
+        RetryPolicy::Always
+    } else if runs_statements && head.headers.contains_key(SESSION_HEADER) {
         // Even a query needs a key, because the session may have an open transaction.
         RetryPolicy::WithIdempotencyKey
     } else if runs_statements && head.headers.contains_key(TRANSACTION_HEADER) {

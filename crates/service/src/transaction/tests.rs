@@ -47,11 +47,11 @@ impl Client {
 
     /// Runs one statement in a transaction, and returns its result.
     async fn run_statement(&self, token: TransactionToken, sql: &str) -> Result<StatementResult, Error> {
-        let request = TransactionStatements {
+        let request = super::TransactionStatements {
             token,
             statements: vec![Statement::new(sql)],
             kind: RequestKind::Request.into(),
-            ..TransactionStatements::default()
+            ..super::TransactionStatements::default()
         };
         let ran = self.service().transact(&self.caller, request);
         ran.await.map(|served| served.response.results[0].clone())

@@ -23,7 +23,7 @@ fn retry_policy_depends_on_method_and_url() {
         ("POST /db/request?queue", RetryPolicy::WithIdempotencyKey),
         ("POST /db/execute?queue", RetryPolicy::IfNoEffect),
         ("POST /db/execute?wait&%71ueue=1", RetryPolicy::IfNoEffect),
-        ("POST /db/execute?dry_run", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/execute?dry_run", RetryPolicy::Always),
         ("POST /v2/pipeline", RetryPolicy::WithIdempotencyKey),
         ("POST /", RetryPolicy::WithIdempotencyKey),
         ("POST /db/subscribe", RetryPolicy::Always),
