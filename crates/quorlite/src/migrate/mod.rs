@@ -102,7 +102,7 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
     };
     let endpoints = options::parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
     let mut migrator = Migrator {
-        client: ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?,
+        client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
         options: Options {
             timeout: arguments.duration("timeout")?.unwrap_or(TIMEOUT_DEFAULT),
             checks_foreign_keys: !arguments.is_set("skip-foreign-key-check"),
@@ -219,6 +219,16 @@ impl Migrator {
                 _ => bail!("{error:#}; the migration was rolled back"),
             },
         }
+    }
+
+    fn dry_run(&mut self, pending: &[&Migration]) -> anyhow::Result<()> {
+        let mut tested = Vec::new();
+        let changes = dry_run::run(&self.client, &self.options, pending, &mut tested);
+        for (migration, seconds) in pending.iter().zip(tested) {
+            self.record(&migration.name, "tested", None, Some(seconds))?;
+        }
+        let text = self.report.changes.insert(changes?).format_text();
+        self.print(&text)
     }
 
     fn record_baseline(&mut self, migrations: &[Migration], history: &History, name: &str) -> anyhow::Result<()> {
