@@ -90,9 +90,10 @@ pub enum FailureKind {
     TransactionCommitted = 19,
     /// The write exceeded its execution timeout on the leader, and had no effect.
     WriteTimeout = 20,
-    /// The leader discarded the write, because it was canceled, ran out of memory or disk space, or crashes the server.
-    /// The write had no effect.
+    /// The leader discarded the write, because it was canceled or crashes the server. The write had no effect.
     WriteDiscarded = 21,
+    /// The write ran out of memory or disk space on the leader, and had no effect.
+    WriteTooExpensive = 22,
 }
 
 impl Error {
@@ -123,6 +124,7 @@ impl Error {
             | FailureKind::TooLarge
             | FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded
+            | FailureKind::WriteTooExpensive
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
@@ -131,6 +133,14 @@ impl Error {
             | FailureKind::TransactionAborted
             | FailureKind::TransactionCommitted => WriteOutcome::Rejected,
         }
+    }
+
+    /// Returns whether the leader discarded the write instead of proposing it.
+    pub(crate) fn is_discarded_write(&self) -> bool {
+        matches!(
+            self.kind(),
+            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive
+        )
     }
 
     /// Combines `self`, the error of a retry, with `unknown`, the error of an earlier attempt that had an unknown
@@ -193,6 +203,7 @@ impl From<store::Error> for Error {
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
             E::WriteTimeout => FailureKind::WriteTimeout,
+            E::WriteTooExpensive(_) => FailureKind::WriteTooExpensive,
             error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());

@@ -35,6 +35,9 @@ use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::operation::{ForwardedRequest, Operation, SqlRequest};
 use crate::{Caller, Service, ServiceInner, sql};
 
+#[cfg(test)]
+mod tests;
+
 /// Maximum memory in bytes that can be reserved by requests that are queued or waiting for a free slot in the queue. A
 /// request that would exceed this limit is rejected immediately.
 const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -59,6 +62,13 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Delay between attempts to send a batch.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
+/// [`RETRY_DELAY`] and doubles, so the request is dropped only if the shortage lasts for 25 seconds.
+const RESOURCE_RETRIES_MAX: u32 = 8;
+
+/// Number of retries after a request has exceeded its timeout. Each retry blocks all other writes for a whole timeout.
+const TIMEOUT_RETRIES_MAX: u32 = 1;
 
 /// A node's write queue.
 pub struct WriteQueue {
@@ -257,7 +267,7 @@ impl QueuedRequest {
 ///                   ▲     ├─ not appended: wait, use a new key ──┐
 ///                   └─────┼─ unknown: wait, keep the same key ───┘
 ///                         ├─ rejected: give up ────────────────────────► notify waiters
-///                         └─ timeout, out of resources or crash ───────► send each request separately
+///                         └─ timeout, out of resources or crash ───────► retry each request separately
 /// ```
 ///
 /// Invariants:
@@ -347,17 +357,18 @@ async fn flush_batch(service: &Service, batch: Batch) {
     let mut finished = Vec::with_capacity(count);
     match propose_batch(service, batch.statements, &batch.identity).await {
         // The leader has discarded the whole batch because of one request. Drop only that request.
-        Err((_, statements)) if count > 1 => {
-            let mut statements = statements.into_iter();
+        Err(discarded) if count > 1 => {
+            let mut statements = discarded.statements.into_iter();
             for request in batch.requests {
                 let own = statements.by_ref().take(request.statement_count).collect();
-                let result = propose_batch(service, own, &batch.identity).await;
-                let result = result.unwrap_or_else(|(failure, _)| failure);
+                let attempt = propose_batch(service, own, &batch.identity).await;
+                let result = retry_while_discarded(service, attempt, &batch.identity).await;
                 count_result(counters, &result, std::slice::from_ref(&request));
                 finished.push((request, result));
             }
         }
-        Ok(result) | Err((result, _)) => {
+        attempt => {
+            let result = retry_while_discarded(service, attempt, &batch.identity).await;
             count_result(counters, &result, &batch.requests);
             finished.extend(batch.requests.into_iter().map(|request| (request, result.clone())));
         }
@@ -370,6 +381,40 @@ async fn flush_batch(service: &Service, batch: Batch) {
     for (request, result) in finished {
         // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
         request.done.send(result).ok();
+    }
+}
+
+/// Statements that the leader has discarded instead of proposing them. No attempt has taken effect.
+struct Discarded {
+    error: Error,
+    statements: Vec<Statement>,
+}
+
+/// Returns the result of `attempt`, after retrying a single request that the leader has discarded.
+///
+/// The request has already been acknowledged, and the leader's condition may be to blame, e.g. a backup that briefly
+/// fills the disk. The number of retries is limited, because a request that can never succeed would block the queue.
+async fn retry_while_discarded(
+    service: &Service,
+    mut attempt: Result<QueueResult, Discarded>,
+    identity: &CallerIdentity,
+) -> QueueResult {
+    let (mut resource_retries, mut timeout_retries) = (0, 0);
+    loop {
+        let Discarded { error, statements } = match attempt {
+            Ok(result) => return result,
+            Err(discarded) => discarded,
+        };
+        let retries = match error.kind() {
+            FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
+            FailureKind::WriteTimeout if timeout_retries < TIMEOUT_RETRIES_MAX => &mut timeout_retries,
+            // An operator has canceled the request, or it has already crashed two processes, or no retries are left.
+            _ => return to_failure(&error, NOT_APPENDED),
+        };
+        record_retry(service, &error);
+        tokio::time::sleep(RETRY_DELAY * (1 << *retries)).await;
+        *retries += 1;
+        attempt = propose_batch(service, statements, identity).await;
     }
 }
 
@@ -392,13 +437,12 @@ fn count_result(counters: &ServiceCounters, result: &QueueResult, requests: &[Ba
 ///
 /// # Errors
 ///
-/// If the leader has discarded the batch because of its statements, and no attempt has taken effect, returns the
-/// failure and the statements.
+/// Returns the statements if the leader has discarded them.
 async fn propose_batch(
     service: &Service,
     statements: Vec<Statement>,
     identity: &CallerIdentity,
-) -> Result<QueueResult, (QueueResult, Vec<Statement>)> {
+) -> Result<QueueResult, Discarded> {
     if statements.is_empty() {
         return Ok(QueueResult::Applied(0));
     }
@@ -415,7 +459,8 @@ async fn propose_batch(
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
-    let mut may_be_aborted = false;
+    // Why the leader discarded an attempt, if this node has since tried to abort the key.
+    let mut abort_cause: Option<Error> = None;
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
         // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
@@ -431,25 +476,26 @@ async fn propose_batch(
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
-        if may_be_aborted && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
+        if abort_cause.is_some() && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
         }
-        if reply.as_ref().is_ok_and(sql::is_aborted) {
-            reply = Err(Error::new(
-                FailureKind::WriteDiscarded,
-                "the leader discarded the write",
-            ));
+        if let Some(cause) = abort_cause.as_ref().filter(|_| reply.as_ref().is_ok_and(sql::is_aborted)) {
+            reply = Err(cause.clone());
         }
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
-            && matches!(error.kind(), FailureKind::WriteTimeout | FailureKind::WriteDiscarded)
+            && error.is_discarded_write()
         {
-            may_be_aborted = unknown_outcome_error.is_some();
-            let earlier_reply = match sql.key.clone().filter(|_| may_be_aborted) {
+            let error = error.clone();
+            abort_cause = unknown_outcome_error.as_ref().map(|_| error.clone());
+            let earlier_reply = match sql.key.clone().filter(|_| abort_cause.is_some()) {
                 Some(key) => service.resolve_write(&caller, key).await.transpose(),
                 None => None,
             };
-            reply = earlier_reply.ok_or_else(|| (to_failure(error, NOT_APPENDED), mem::take(&mut sql.statements)))?;
+            reply = earlier_reply.ok_or_else(|| Discarded {
+                error,
+                statements: mem::take(&mut sql.statements),
+            })?;
         }
         let error = match reply.and_then(reply_to_batch_result) {
             Ok(result) => return Ok(result),

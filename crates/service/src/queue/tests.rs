@@ -1,0 +1,94 @@
+//! Tests what happens to acknowledged queued writes when the leader discards them.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use auth::CallerIdentity;
+use command::request::Statement;
+use sqlite::disk::{self, FaultAction, FileFaults};
+use store::Node;
+use tempfile::TempDir;
+
+use super::{QueueResult, QueuedWrite};
+use crate::testing::{NoPeers, TEST_TIMEOUT, open_node, test_options};
+use crate::{Caller, Service, SqlRequest};
+
+/// A disk on which the WAL cannot grow beyond 1 MB, until that has failed a given number of times.
+struct BrieflyFullDisk {
+    failures_left: AtomicU32,
+}
+
+impl FileFaults for BrieflyFullDisk {
+    fn on_write(&self, path: &Path, offset: u64, _data: &[u8]) -> FaultAction {
+        let is_beyond_limit = path.to_string_lossy().ends_with("-wal") && offset > 1_000_000;
+        if is_beyond_limit && self.failures_left.load(Relaxed) > 0 {
+            self.failures_left.fetch_sub(1, Relaxed);
+            return FaultAction::Full;
+        }
+        FaultAction::Proceed
+    }
+}
+
+/// Starts a single node with an empty table, whose queue flushes batches of exactly two requests.
+async fn start_node(dir: &TempDir) -> (Node, Service) {
+    let mut options = test_options();
+    (options.queue.batch_size, options.queue.timeout) = (2, Duration::from_secs(3600));
+    let (node, service) = (open_node(dir, "a", "a:4002", NoPeers).await, Service::new(options));
+    service.open(node.clone(), Arc::new(NoPeers), 1);
+    node.initialize(vec![node.peer().clone()]).await.unwrap();
+    node.wait_ready(TEST_TIMEOUT).await.unwrap();
+    let create = SqlRequest {
+        statements: vec![Statement::new("CREATE TABLE t(a)")],
+        ..SqlRequest::default()
+    };
+    service.execute(&Caller::internal(TEST_TIMEOUT), create).await.unwrap();
+    (node, service)
+}
+
+async fn enqueue(service: &Service, sql: &str) -> QueuedWrite {
+    let (queue, statements) = (service.queue(), vec![Statement::new(sql)]);
+    let permit = queue.try_reserve(sql.len()).unwrap();
+    queue.push(CallerIdentity::TRUSTED, statements, permit).await.unwrap()
+}
+
+#[tokio::test]
+async fn request_survives_a_temporarily_full_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    // The batch fails once, and the large request then fails twice on its own.
+    let small_disk = Arc::new(BrieflyFullDisk {
+        failures_left: AtomicU32::new(3),
+    });
+    disk::install_faults(dir.path(), small_disk.clone());
+    let (node, service) = start_node(&dir).await;
+    let before = node.applied();
+    let large = enqueue(&service, "INSERT INTO t VALUES(randomblob(5000000))").await;
+    let small = enqueue(&service, "INSERT INTO t VALUES(1)").await;
+    assert_eq!(large.done.await.unwrap(), QueueResult::Applied(before + 1));
+    assert_eq!(small.done.await.unwrap(), QueueResult::Applied(before + 2));
+    assert_eq!(small_disk.failures_left.load(Relaxed), 0);
+}
+
+#[tokio::test]
+async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, service) = start_node(&dir).await;
+    let before = node.applied();
+    let endless = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+    let endless = enqueue(&service, endless).await;
+    let innocent = enqueue(&service, "INSERT INTO t VALUES(1)").await;
+    let (mut poll, mut cancellations) = (tokio::time::interval(Duration::from_millis(5)), 0);
+    while cancellations < 2 {
+        poll.tick().await;
+        let active = node.active_writes();
+        cancellations += active.iter().filter(|write| node.cancel_write(write.id)).count();
+    }
+    let result = endless.done.await.unwrap();
+    assert!(
+        matches!(&result, QueueResult::Failed { message, .. } if message.contains("canceled")),
+        "{result:?}"
+    );
+    assert_eq!(innocent.done.await.unwrap(), QueueResult::Applied(before + 1));
+}
