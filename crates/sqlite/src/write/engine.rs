@@ -52,6 +52,8 @@ const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) 
                                        FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM sqlite_temp_schema)";
 const SELECT_DEFINITIONS_WITH_LIKE: &str =
     "SELECT type, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
+const SELECT_TEMP_DEFINITIONS_WITH_LIKE: &str =
+    "SELECT type, sql FROM sqlite_temp_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
 const LIKE_IN_SCHEMA_MESSAGE: &str =
     "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
@@ -312,25 +314,37 @@ impl<'a> Engine<'a> {
         }
     }
 
-    /// Returns an error if the `wanted` settings cannot be used with this schema.
+    /// Returns an error if the `wanted` settings cannot be used after statements with `flags`.
     ///
     /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated column,
-    /// after which SQLite would fail to reload a schema that has one.
-    pub(crate) fn check_settings(&self, wanted: EnabledSettings) -> Result<Option<SqlError>, Error> {
-        if !wanted.has(Setting::CaseSensitiveLike) {
-            return Ok(None);
-        }
+    /// after which SQLite would fail to reload a schema that has one. That includes an index that the entry has
+    /// dropped, because a rollback would restore the index.
+    pub(crate) fn check_settings(
+        &self,
+        wanted: EnabledSettings,
+        flags: StatementFlags,
+    ) -> Result<Option<SqlError>, Error> {
+        let is_forbidden = wanted.has(Setting::CaseSensitiveLike)
+            && (flags.has(StatementFlags::CHANGES_SCHEMA_WITH_LIKE) || self.schema_uses_like()?);
+        Ok(is_forbidden.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
+    }
+
+    /// Returns whether an index or a generated column may use LIKE.
+    pub(crate) fn schema_uses_like(&self) -> Result<bool, Error> {
         let mut uses_like = false;
-        self.with_internal("read the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_DEFINITIONS_WITH_LIKE, &[], |row| {
-                if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
-                    let definition = String::from_utf8_lossy(definition);
-                    let has = |word| sql::contains_word(&definition, word);
-                    uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
-                }
-            })
-        })?;
-        Ok(uses_like.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
+        let temp_query = self.has_temp_database().then_some(SELECT_TEMP_DEFINITIONS_WITH_LIKE);
+        for query in temp_query.into_iter().chain([SELECT_DEFINITIONS_WITH_LIKE]) {
+            self.with_internal("read the schema", |cached_connection| {
+                system_tables::for_each_row(cached_connection, query, &[], |row| {
+                    if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
+                        let definition = String::from_utf8_lossy(definition);
+                        let has = |word| sql::contains_word(&definition, word);
+                        uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
+                    }
+                })
+            })?;
+        }
+        Ok(uses_like)
     }
 
     /// Applies the `wanted` settings to the connection.
@@ -763,6 +777,8 @@ impl StatementFlags {
     pub(crate) const SELECT: Self = Self(1 << 23);
     /// The statement is CREATE TRIGGER.
     pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
+    /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
+    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

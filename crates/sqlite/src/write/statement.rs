@@ -136,6 +136,9 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<StatementOutcome, Error> {
         let (engine, flags) = (self.engine, info.flags);
         self.flags = self.flags.union(flags);
+        if flags.has(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
+            self.flags = self.flags.union(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
+        }
         self.reply_truncated = false;
         // Write out the changes that virtual tables have buffered for earlier statements. The changes must be captured
         // under the old schema, and must not be attributed to a savepoint that can be rolled back without them.
@@ -208,7 +211,7 @@ impl<'a> EntryExecutor<'a> {
                 let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
                 wanted = wanted.with(Setting::ForeignKeys, is_enforced);
             }
-            if let Some(error) = self.engine.check_settings(wanted)? {
+            if let Some(error) = self.engine.check_settings(wanted, self.flags)? {
                 return Ok(Some(error));
             }
             self.engine.apply_settings(wanted)?;

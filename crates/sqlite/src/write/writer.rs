@@ -301,7 +301,7 @@ impl DatabaseWriter {
         };
         if let Some(session) = &request.session {
             let wanted = self.settings.overridden_by(session);
-            if let Some(error) = engine.check_settings(wanted)? {
+            if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
                 let (reply, effect) = (error.into(), self.state.effect);
                 return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
             }

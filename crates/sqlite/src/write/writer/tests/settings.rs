@@ -135,6 +135,26 @@ fn case_sensitive_like_leaves_no_trace_on_the_connection() {
 }
 
 #[test]
+fn case_sensitive_like_is_rejected_while_a_rollback_can_restore_an_index_with_like() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a UNIQUE); CREATE INDEX i ON t(a) WHERE a LIKE 'x%'");
+    for sql in [
+        "DROP INDEX i; PRAGMA case_sensitive_like=ON; INSERT INTO missing VALUES(1)",
+        "BEGIN; DROP TABLE t; PRAGMA case_sensitive_like=ON; ROLLBACK",
+        "DROP INDEX i; PRAGMA case_sensitive_like=ON; INSERT OR ROLLBACK INTO t VALUES(1), (1)",
+    ] {
+        let result = db.execute(sql);
+        assert!(result.starts_with("!PRAGMA case_sensitive_like cannot"), "{sql}: {result}");
+    }
+    assert!(!db.execute("DROP INDEX i").starts_with('!'));
+    let temp_index = "CREATE TEMP TABLE u(a); CREATE INDEX j ON u(a) WHERE a LIKE 'x%'";
+    let result = db.execute(&format!("{temp_index}; PRAGMA case_sensitive_like=ON; CREATE TABLE v(a)"));
+    assert!(result.starts_with("!PRAGMA case_sensitive_like cannot"), "{result}");
+    let result = db.execute("CREATE TABLE v(a); PRAGMA case_sensitive_like=ON; CREATE TABLE w(a)");
+    assert!(!result.starts_with('!'), "{result}");
+}
+
+#[test]
 fn drop_table_does_not_cascade_to_other_tables() {
     let mut db = database_with_foreign_keys();
     db.execute("CREATE TABLE keyed(k INTEGER PRIMARY KEY, p REFERENCES parent(id) ON DELETE SET NULL) WITHOUT ROWID");
