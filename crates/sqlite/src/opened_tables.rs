@@ -21,6 +21,11 @@ const SELECT_IMPLICIT_JOIN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type 
                                     AND (instr(lower(sql), 'using') OR instr(lower(sql), 'natural'))";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
 
+/// The root page of the schema table, in every database.
+const SCHEMA_ROOT_PAGE: i64 = 1;
+/// The position of `rootpage` among the columns of the schema table.
+const ROOT_PAGE_COLUMN: i64 = 3;
+
 /// The names of selected tables, by the way in which bytecode refers to them. Valid until the connection reloads its
 /// schema.
 #[derive(Default)]
@@ -38,6 +43,9 @@ pub(crate) struct OpenedTables<'n> {
     pub(crate) names: BTreeSet<&'n str>,
     /// Whether the statement opens a virtual table that is not among the [`TableNames`].
     pub(crate) has_other_virtual_table: bool,
+    /// Whether the statement uses the value of `sqlite_schema.rootpage`. `EXISTS (SELECT * FROM sqlite_schema)` names
+    /// that column but does not use it.
+    pub(crate) reads_root_pages: bool,
 }
 
 impl TableNames {
@@ -109,25 +117,37 @@ impl TableNames {
     /// Returns the tables that `statement` and its triggers open for reading.
     pub(crate) fn opened_by(&self, statement: &mut CachedStatement<'_>) -> Result<OpenedTables<'_>, SqlError> {
         let mut opened = OpenedTables::default();
-        // The columns are the address, the opcode and the operands P1 to P4. P3 is 0 for the main database.
-        statement.for_each_instruction(|instruction| match instruction {
-            [
+        let mut schema_cursors = BTreeSet::new();
+        statement.for_each_instruction(|instruction| {
+            // The columns are the address, the opcode and the operands P1 to P4.
+            let &[
                 _,
-                CellRef::Text(b"OpenRead" | b"ReopenIdx"),
-                _,
-                CellRef::Integer(root_page),
-                CellRef::Integer(0),
+                CellRef::Text(opcode),
+                CellRef::Integer(p1),
+                CellRef::Integer(p2),
+                CellRef::Integer(p3),
+                p4,
                 ..,
-            ] => {
-                opened
-                    .names
-                    .extend(self.by_root_page.get(root_page).map(String::as_str));
+            ] = instruction
+            else {
+                return;
+            };
+            match (opcode, p4) {
+                // P1 is the cursor, P2 is the root page, and P3 is 0 for the main database.
+                (b"OpenRead" | b"ReopenIdx", _) => {
+                    schema_cursors.extend((p2 == SCHEMA_ROOT_PAGE).then_some(p1));
+                    let name = self.by_root_page.get(&p2).filter(|_| p3 == 0);
+                    opened.names.extend(name.map(String::as_str));
+                }
+                (b"Column", _) => opened.reads_root_pages |= p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1),
+                // A trigger's program follows, which numbers its cursors separately.
+                (b"Init", _) => schema_cursors.clear(),
+                (b"VOpen", CellRef::Text(address)) => match self.by_address.get(address) {
+                    Some(name) => drop(opened.names.insert(name)),
+                    None => opened.has_other_virtual_table = true,
+                },
+                _ => {}
             }
-            [_, CellRef::Text(b"VOpen"), _, _, _, CellRef::Text(address), ..] => match self.by_address.get(*address) {
-                Some(name) => drop(opened.names.insert(name)),
-                None => opened.has_other_virtual_table = true,
-            },
-            _ => {}
         })?;
         Ok(opened)
     }

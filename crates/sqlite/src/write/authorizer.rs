@@ -16,6 +16,7 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperati
 pub(crate) use sql::Setting;
 
 use crate::limits::{self, AllowedOn};
+use crate::opened_tables::OpenedTables;
 use crate::system_tables;
 use crate::write::engine::{StatementFlags, WriterContext};
 
@@ -32,6 +33,8 @@ const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBA
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
 const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
+const ROOT_PAGE_MESSAGE: &str =
+    "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write; select only the other columns";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
 /// The names of SQLite's schema tables. An authorizer call for a write to such a table indicates a schema change.
@@ -66,14 +69,25 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
     }
 }
 
-/// Authorizes a read of `table` that was found in a statement's bytecode. Returns the reason if it is denied.
-pub(super) fn authorize_opened_table(context: &WriterContext, table: &str) -> Result<(), &'static str> {
-    let read = AuthAction::Read {
-        table_name: table,
-        column_name: "",
-    };
-    check_application_tables(context, &read, false)?;
-    authorize_read(context, table, "")
+/// Authorizes the reads that were found in a statement's bytecode. Returns the reason if one is denied.
+pub(super) fn authorize_opened_tables(
+    context: &WriterContext,
+    opened: &OpenedTables<'_>,
+    is_write: bool,
+) -> Result<(), &'static str> {
+    if opened.reads_root_pages {
+        context.add_flags(StatementFlags::NODE_LOCAL);
+        // VACUUM and DROP read root pages for their own purposes, and cannot store them in a user's table.
+        if is_write && !context.has_flags(StatementFlags::UNSPLITTABLE_DDL) && !context.is_vacuuming.load(Relaxed) {
+            return Err(ROOT_PAGE_MESSAGE);
+        }
+    }
+    for &table_name in &opened.names {
+        let column_name = "";
+        check_application_tables(context, &AuthAction::Read { table_name, column_name }, false)?;
+        authorize_read(context, table_name, column_name)?;
+    }
+    Ok(())
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {

@@ -127,22 +127,21 @@ impl<'a> Engine<'a> {
         Ok((Some(statement), flags, tail))
     }
 
-    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    /// Authorizes the reads of a newly prepared statement that SQLite's calls to the authorizer do not fully describe.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let protected_tables = self.context.protected_tables.lock();
-        if !protected_tables.may_hide_tables(sql) {
+        if !protected_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
             return Ok(());
         }
-        for table in protected_tables.opened_by(statement)?.names {
-            if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
-                statement.exclude_from_cache();
-                return Err(SqlError {
-                    is_prepare_error: true,
-                    ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
-                });
+        let opened = protected_tables.opened_by(statement)?;
+        let is_write = !statement.is_readonly() && !statement.is_explain();
+        authorizer::authorize_opened_tables(self.context, &opened, is_write).map_err(|reason| {
+            statement.exclude_from_cache();
+            SqlError {
+                is_prepare_error: true,
+                ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
             }
-        }
-        Ok(())
+        })
     }
 
     /// Runs an internal statement that is not expected to fail.

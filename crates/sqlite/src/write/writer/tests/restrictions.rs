@@ -533,3 +533,39 @@ fn join_using_cannot_read_what_a_write_may_not_read() {
         }
     }
 }
+
+#[test]
+fn writes_cannot_use_root_pages() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a); CREATE TABLE u(a); CREATE VIEW pages AS SELECT rootpage FROM sqlite_schema");
+    db.execute("CREATE TRIGGER copy AFTER INSERT ON u BEGIN INSERT INTO t SELECT rootpage FROM sqlite_master; END");
+    for sql in [
+        "INSERT INTO t SELECT rootpage FROM sqlite_schema",
+        "INSERT INTO t SELECT name FROM sqlite_schema ORDER BY rootpage",
+        "INSERT INTO t SELECT name FROM sqlite_schema JOIN (SELECT 7 AS rootpage) USING(rootpage)",
+        "INSERT INTO t SELECT * FROM pages",
+        "INSERT INTO u VALUES(1)",
+        "UPDATE t SET a=rootpage FROM sqlite_schema",
+        "CREATE TABLE v AS SELECT * FROM sqlite_schema",
+    ] {
+        let result = db.execute(sql);
+        assert!(result.starts_with("!sqlite_schema.rootpage differs"), "{sql}: {result}");
+    }
+    for sql in [
+        "INSERT INTO t SELECT 1 WHERE EXISTS (SELECT * FROM sqlite_schema WHERE name='u')",
+        "CREATE TABLE v AS SELECT name, sql FROM sqlite_schema",
+        "SELECT * FROM sqlite_schema",
+        "DROP TABLE u",
+        "VACUUM",
+    ] {
+        let result = db.execute(sql);
+        assert!(!result.starts_with('!'), "{sql}: {result}");
+    }
+}
+
+#[test]
+fn vacuum_into_is_rejected_before_its_file_name_is_evaluated() {
+    let endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+    let result = Fixture::new().execute(&format!("VACUUM INTO ({endless})"));
+    assert_eq!(result, "!ATTACH, DETACH and VACUUM INTO are not supported");
+}
