@@ -647,14 +647,12 @@ pub struct ForkStatementResult {
     /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
     pub can_skip: bool,
     /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
-    /// if the result may differ between nodes, or if the transaction's reads are too expensive to replay.
+    /// if the result may differ between nodes.
     pub requires_unchanged: bool,
     /// Whether the statement wrote or attempted to write.
     pub has_written: bool,
     /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
     pub ended_transaction: bool,
-    /// Number of VM steps that the statement took.
-    pub steps: u64,
 }
 
 /// The reason why a fork can no longer run statements.

@@ -76,9 +76,6 @@ pub struct SqlLimits {
     /// Maximum memory, in bytes, that applying an entry may use on this node for any purpose. The leader discards a
     /// write that needs more. A follower pauses at such an entry, and resyncs.
     pub entry_memory_max: i64,
-    /// Maximum bytes of schema that a write request may cause SQLite to reparse. SQLite rereads the whole schema after
-    /// every schema change. Parsing the default amount takes a few seconds.
-    pub schema_bytes_max: u64,
     /// Maximum size of the rows that a write request may return, in bytes. A request that exceeds it fails.
     pub reply_bytes_max: u64,
 }
@@ -89,7 +86,6 @@ impl Default for SqlLimits {
             length_max: 64 << 20,
             sql_length_max: 64 << 20,
             entry_memory_max: i64::MAX,
-            schema_bytes_max: 200_000_000,
             reply_bytes_max: 32 << 20,
         }
     }

@@ -330,13 +330,6 @@ impl CachedStatement<'_> {
         self.key.is_some()
     }
 
-    /// Returns the number of VM steps since [`Execution::reset_steps`]. Remains valid after the execution has ended.
-    pub fn steps(&self) -> u32 {
-        // SAFETY: the statement is alive.
-        let steps = unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 0) };
-        u32::try_from(steps).unwrap_or(u32::MAX)
-    }
-
     /// Returns the number of result columns.
     pub fn column_count(&self) -> usize {
         // SAFETY: the statement is alive.

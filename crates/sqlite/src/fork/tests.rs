@@ -321,11 +321,6 @@ fn statements_are_classified_for_replay() {
         "[1]",
         "as in SQLite, the setting cannot change inside a transaction"
     );
-    let reads = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<600000) SELECT sum(i) FROM n";
-    assert!(
-        client.try_run(reads).unwrap().requires_unchanged,
-        "the query is too expensive to replay"
-    );
     assert!(
         !database.apply_commit(&client.entry, false),
         "the results may differ between nodes"

@@ -45,11 +45,6 @@ const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WH
 const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
                               OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
-/// Query that estimates the cost of parsing the schema: the size of all definitions, plus a fixed overhead per object.
-const SELECT_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) FROM sqlite_schema";
-/// Like [`SELECT_SCHEMA_BYTES`], but includes TEMP tables. Running this query opens the TEMP database.
-const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) \
-                                       FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM sqlite_temp_schema)";
 const SELECT_DEFINITIONS_WITH_LIKE: &str =
     "SELECT type, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
 const SELECT_TEMP_DEFINITIONS_WITH_LIKE: &str =
@@ -457,24 +452,6 @@ impl<'a> Engine<'a> {
         }
         *self.context.virtual_tables.lock() = found;
         Ok(())
-    }
-
-    /// Returns the size of the schema, which estimates the cost of reloading it after a change.
-    pub(crate) fn schema_bytes(&self) -> Result<u64, Error> {
-        let mut bytes = 0;
-        let sql = if self.has_temp_database() {
-            SELECT_ALL_SCHEMA_BYTES
-        } else {
-            SELECT_SCHEMA_BYTES
-        };
-        self.with_internal("measure the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, sql, &[], |row| {
-                if let [CellRef::Integer(sum)] = row {
-                    bytes = sum.unsigned_abs();
-                }
-            })
-        })?;
-        Ok(bytes)
     }
 
     /// Returns whether any foreign key references a system table or a `quorlite run` table. Such a key could prevent

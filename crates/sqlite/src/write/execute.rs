@@ -46,12 +46,6 @@ use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
 use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
 
-/// Maximum number of units (SQL strings) per entry that may make SQLite roll back the whole transaction. Each such
-/// rollback restarts the entry from the beginning.
-const ROLLBACKS_PER_ENTRY_MAX: usize = 64;
-
-const TOO_MANY_ROLLBACKS_MESSAGE: &str = "too many statements in this request forced a transaction rollback (e.g. INSERT OR ROLLBACK); split the request \
-     into smaller requests";
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
 pub(super) const SYSTEM_TABLE_REFERENCE_MESSAGE: &str =
     "foreign key refers to sqlite_quorlite or quorlite_run_…, which are reserved for Quorlite";
@@ -64,8 +58,6 @@ const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows
 /// Error code for a request that was rolled back because a statement did not meet its condition on the number of
 /// affected rows.
 const CONDITION_FAILED: &str = "condition_failed";
-const TOO_MANY_SCHEMA_CHANGES_MESSAGE: &str = "too many changes to a large schema in one request; split them across several requests, or load them from a \
-     file with /db/load";
 
 /// The result of an executed entry.
 pub struct ExecutedEntry {
@@ -151,9 +143,6 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
-    /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
-    /// the whole schema. See [`SqlLimits::schema_bytes_max`].
-    pub(super) schema_bytes_left: u64,
 }
 
 /// Tracks the savepoint around a unit (one SQL string of a request).
@@ -179,9 +168,6 @@ impl StatementScope for UnitSavepoint {
         executor: &EntryExecutor<'_>,
         info: StatementTraits,
     ) -> Result<Option<SqlError>, Error> {
-        if info.flags.has(StatementFlags::SCHEMA) && executor.schema_bytes_left == 0 {
-            return Ok(Some(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE)));
-        }
         self.flags = self.flags.union(info.flags);
         self.is_multi_statement |= info.has_more;
         let is_needed =
@@ -280,7 +266,6 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
-            schema_bytes_left: limits.schema_bytes_max,
             state,
         };
         executor.set_counters(counters);
@@ -376,13 +361,11 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<AttemptOutcome, Error> {
         let counters = unit_result.counters;
         let is_only_unit = self.request.statements.len() == 1;
-        let too_many_rollbacks = retry_state.rolled_back_units.len() >= ROLLBACKS_PER_ENTRY_MAX;
         // In these cases the entry has no effect at all, so its result is final and the retry only has to return that
         // result.
-        if atomic || is_only_unit || too_many_rollbacks {
+        if atomic || is_only_unit {
             self.restore_unit(&unit_result)?;
-            let error = too_many_rollbacks.then(|| WriteReply::failed(TOO_MANY_ROLLBACKS_MESSAGE, ""));
-            let executed = self.into_executed_entry(error);
+            let executed = self.into_executed_entry(None);
             retry_state.finished = Some(Box::new(FinishedEntry { executed, counters }));
         } else {
             retry_state.rolled_back_units.insert(position, unit_result);
@@ -602,8 +585,6 @@ impl<'a> EntryExecutor<'a> {
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        // A cached statement keeps its step count from earlier executions.
-        execution.reset_steps();
         self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let step_result = loop {

@@ -47,12 +47,11 @@ pub(super) trait StatementScope {
         info: StatementTraits,
     ) -> Result<Option<SqlError>, Error>;
 
-    /// Called after a statement has run for `steps` VM steps. Returns the statement's final result.
+    /// Called after a statement has run. Returns the statement's final result.
     fn end_statement(
         &mut self,
         _executor: &EntryExecutor<'_>,
         _info: StatementTraits,
-        _steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
         Ok(outcome)
@@ -102,11 +101,9 @@ impl<'a> EntryExecutor<'a> {
             }
             let sql = &rest[..rest.len() - tail.len()];
             let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
-            let steps = match program {
-                Program::Sqlite(statement) => statement.steps(),
-                Program::Empty | Program::AlterColumn(_) => 0,
-            };
-            match scope.end_statement(self, info, steps, outcome)? {
+            // Return the statement to the cache before the scope can roll back and clear that cache.
+            drop(program);
+            match scope.end_statement(self, info, outcome)? {
                 Err(failure) => return self.classify_failure(failure),
                 Ok(output) if !info.has_more => return Ok(Ok(output)),
                 // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
@@ -194,9 +191,6 @@ impl<'a> EntryExecutor<'a> {
             engine.increment_schema_version()?;
         }
         engine.reload_schema(flags)?;
-        if flags.has(StatementFlags::SCHEMA) {
-            self.schema_bytes_left = self.schema_bytes_left.saturating_sub(engine.schema_bytes()?);
-        }
         Ok(outcome)
     }
 

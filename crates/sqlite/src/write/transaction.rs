@@ -52,11 +52,6 @@ use crate::write::script::NESTED_BEGIN_MESSAGE;
 use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::writer::DatabaseWriter;
 
-/// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
-/// writes. A transaction whose reads take more steps can commit only if no other write has changed the database since
-/// the transaction's fork was created.
-const REPLAYED_READ_STEPS_MAX: u64 = 5_000_000;
-
 /// Error code for a transaction that failed with a conflict.
 pub const CONFLICT_CODE: &str = "transaction_conflict";
 
@@ -80,8 +75,6 @@ pub(crate) struct TransactionRun {
     state: ReplicaState,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
-    /// Total VM steps of all reads so far. See [`REPLAYED_READ_STEPS_MAX`].
-    read_steps: u64,
     is_read_only: bool,
 }
 
@@ -99,8 +92,6 @@ struct ExecutionSummary {
     requires_unchanged: bool,
     /// SQLite's `total_changes()` before the running statement.
     total_changes_before: i64,
-    steps: u64,
-    read_steps: u64,
 }
 
 impl TransactionRun {
@@ -114,7 +105,6 @@ impl TransactionRun {
                 ..ReplicaState::default()
             },
             flags: StatementFlags::default(),
-            read_steps: 0,
             is_read_only,
         }
     }
@@ -155,7 +145,6 @@ impl TransactionRun {
         let outcome = executor.run_statements(statement.text, &mut summary)?;
         executor.store_counters();
         self.flags = executor.flags;
-        self.read_steps += summary.read_steps;
         let is_node_local = summary.is_node_local && outcome.is_ok();
         let mut result =
             StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
@@ -166,10 +155,9 @@ impl TransactionRun {
             result,
             digest,
             can_skip: !summary.must_replay && !is_prepare_error,
-            requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
+            requires_unchanged: summary.requires_unchanged,
             has_written: summary.has_written,
             ended_transaction: engine.is_rolled_back(),
-            steps: summary.steps,
         })
     }
 }
@@ -226,11 +214,8 @@ impl StatementScope for ExecutionSummary {
         &mut self,
         executor: &EntryExecutor<'_>,
         info: StatementTraits,
-        steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
-        self.steps += u64::from(steps);
-        self.read_steps += if info.is_read { u64::from(steps) } else { 0 };
         // Even a SELECT can write, through a function or a virtual table.
         let has_changed = executor.engine.total_changes() != self.total_changes_before;
         self.must_replay |= has_changed;

@@ -197,27 +197,6 @@ fn value_size_is_limited() {
 }
 
 #[test]
-fn changes_to_a_large_schema_are_limited_per_request() {
-    let mut db = Fixture::with_limits(SqlLimits {
-        schema_bytes_max: 20_000,
-        ..SqlLimits::default()
-    });
-    let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
-    db.execute(&format!("CREATE TABLE large({})", columns.join(",")));
-    let changes: Vec<String> = (0..9).map(|number| format!("CREATE TABLE t{number}(a)")).collect();
-    let changes: Vec<&str> = changes.iter().map(String::as_str).collect();
-    let rejected = format_reply(&db.apply(&make_write_request(RequestKind::Execute, true, &changes)));
-    assert!(rejected.contains("too many changes to a large schema"), "{rejected}");
-    assert_eq!(
-        db.request("SELECT count(*) FROM sqlite_schema WHERE name LIKE 't_'"),
-        "[count(*): 0]"
-    );
-    for change in changes {
-        assert!(!db.execute(change).starts_with('!'), "{change}");
-    }
-}
-
-#[test]
 fn schema_size_is_limited() {
     let mut db = Fixture::with_limits(SqlLimits::default());
     db.execute("CREATE TABLE t(a)");
