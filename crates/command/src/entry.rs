@@ -349,12 +349,9 @@ pub struct ExtensionId {
 /// change them.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ClusterSettings {
-    /// Whether foreign keys are enforced (`-fk`).
-    #[prost(bool, tag = "1")]
+    /// Whether foreign keys are enforced (`-fk`). Always encoded, because empty settings mean "not initialized".
+    #[prost(bool, required, tag = "1")]
     pub foreign_keys: bool,
-    /// The SQLite version that the cluster runs.
-    #[prost(string, tag = "3")]
-    pub sqlite: String,
     /// The extensions that every connection loads, sorted by name.
     #[prost(message, repeated, tag = "4")]
     pub extensions: Vec<ExtensionId>,

@@ -190,7 +190,6 @@ impl FlagSettings {
             settings: ClusterSettings {
                 foreign_keys: config.foreign_keys,
                 extensions: Extensions::new(config.extensions.clone()).available(),
-                sqlite: sqlite::version().to_owned(),
                 auto_backups_off: false,
                 captures_changes: config.captures_changes,
             },

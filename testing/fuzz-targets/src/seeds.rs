@@ -624,7 +624,6 @@ fn sample_settings() -> ClusterSettings {
             name: "rot13.so".to_owned(),
             hashes: BTreeMap::from([("x86_64-linux".to_owned(), "0f".to_owned())]),
         }],
-        sqlite: sqlite::version().to_owned(),
         auto_backups_off: true,
         captures_changes: true,
     }

@@ -37,7 +37,7 @@ const ERROR_CODE_SEARCH_PATTERNS: &[&str] = &[
 ];
 
 /// Codes that the state machine returns, but that never appear in the `code` field of an HTTP response.
-const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid", "settings_initialized"];
+const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid"];
 
 /// The metric families that have no samples on a healthy single node, each with the name of its label. These labels are
 /// listed here because the test cannot read them from a sample.

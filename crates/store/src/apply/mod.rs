@@ -77,8 +77,6 @@ pub use sqlite::Error;
 #[cfg(test)]
 mod tests;
 
-const SETTINGS_ALREADY_INITIALIZED: &str = "the cluster settings are already initialized";
-
 /// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
 /// buffered replies are delivered before more entries are applied.
 const REPLIES_BYTES_MAX: usize = 16 << 20;
@@ -664,22 +662,12 @@ impl Applier {
         Ok(EntryOutcome::Applied(reply))
     }
 
-    /// Applies a `Settings` entry. The first such entry initializes the cluster settings. Later `Settings` entries can
-    /// change only the SQLite version in the settings, so that all nodes switch versions at the same entry (invariant
-    /// D11).
+    /// Initializes the cluster settings, unless an earlier entry has done so.
     fn apply_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        let stored = ClusterSettings::decode_stored(&self.database().writer.state().settings);
-        let is_compatible = |stored: &ClusterSettings| {
-            stored.foreign_keys == settings.foreign_keys && stored.extensions == settings.extensions
-        };
-        if stored.as_ref().is_some_and(|stored| !is_compatible(stored)) {
-            return Ok(WriteReply::failed(SETTINGS_ALREADY_INITIALIZED, "settings_initialized"));
+        match self.database().writer.state().settings.is_empty() {
+            true => self.store_settings(settings),
+            false => Ok(WriteReply::default()),
         }
-        self.store_settings(&ClusterSettings {
-            auto_backups_off: stored.as_ref().is_some_and(|stored| stored.auto_backups_off),
-            captures_changes: stored.map_or(settings.captures_changes, |stored| stored.captures_changes),
-            ..settings.clone()
-        })
     }
 
     /// Updates individual settings. The new values take effect from the next entry.

@@ -54,7 +54,6 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
             name: "uuid".to_owned(),
             hashes: BTreeMap::new(),
         }],
-        sqlite: "3.54.0".to_owned(),
         auto_backups_off: false,
         captures_changes: true,
     };
@@ -75,21 +74,13 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
     assert_eq!(applied.membership_at, Some(Position { term: 3, index: 0 }));
     assert_eq!(applied.settings, Some(settings.clone()));
 
-    let newer = ClusterSettings {
-        sqlite: "3.55.0".to_owned(),
-        ..settings.clone()
-    };
+    // Only the first `Settings` entry has an effect.
     let other = ClusterSettings {
         foreign_keys: true,
-        ..newer.clone()
+        ..settings.clone()
     };
-    let replies = fixture
-        .applier()
-        .apply(&[settings_entry(3, newer.clone()), settings_entry(4, other)])
-        .unwrap();
-    assert_eq!(replies[0].error, None);
-    assert_eq!(replies[1].error.as_ref().unwrap().code, "settings_initialized");
-    assert_eq!(fixture.applier().applied().settings, Some(newer));
+    fixture.applier().apply(&[settings_entry(3, other)]).unwrap();
+    assert_eq!(fixture.applier().applied().settings, Some(settings));
 }
 
 #[test]

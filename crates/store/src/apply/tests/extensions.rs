@@ -18,10 +18,7 @@ fn built_in_extension(name: &str) -> ExtensionId {
 }
 
 fn initial_settings_action() -> CommandAction {
-    CommandAction::Settings(ClusterSettings {
-        sqlite: sqlite::version().to_owned(),
-        ..ClusterSettings::default()
-    })
+    CommandAction::Settings(ClusterSettings::default())
 }
 
 fn set_extensions_action(extensions: Vec<ExtensionId>) -> CommandAction {
