@@ -56,6 +56,8 @@ pub struct Config {
     pub snapshot_wal_bytes: u64,
     /// Maximum time that a proposal may wait to be appended to the log.
     pub apply_timeout: Duration,
+    /// Minimum time that this node works on a committed entry before it may give up and resync from a faster voter.
+    pub slow_apply_time_min: Duration,
     /// Minimum free disk space for accepting writes, in bytes.
     pub disk_watermark: u64,
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
@@ -120,6 +122,7 @@ impl Config {
             retained_log_bytes: 0,
             snapshot_wal_bytes: 4 * 1024 * 1024,
             apply_timeout: Duration::from_secs(10),
+            slow_apply_time_min: Duration::from_secs(5 * 60),
             disk_watermark: 64 * 1024 * 1024,
             read_age_max: Duration::from_secs(60),
             effect_hash_entries: 256,

@@ -153,6 +153,8 @@ pub(crate) struct HealthReport {
     pub wants_changes: bool,
     /// The memory that the node allows for applying one entry, in bytes.
     pub entry_memory_max: i64,
+    /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
+    pub apply_time_max_ms: u64,
     /// The requests that have recently crashed a leader, as far as the node knows.
     pub request_crashes: Vec<RequestCrash>,
 }
@@ -198,6 +200,7 @@ impl ReplicaHealth {
             delivered: 0,
             wants_changes: false,
             entry_memory_max: i64::MAX,
+            apply_time_max_ms: 0,
             request_crashes: Vec::new(),
         }
     }

@@ -14,7 +14,7 @@ pub(crate) const STEPS_PER_POLL: i32 = 4096;
 /// of progress handler calls. The handle is cheap to clone.
 ///
 /// An interrupted write has no valid result, so the caller must roll back the transaction. A committed log entry is
-/// therefore never interrupted (invariant D13).
+/// therefore interrupted only on a node that is about to replace its database (invariant D13).
 ///
 /// Only user statements are interrupted, because a failure of an internal statement would stop the node.
 #[derive(Clone, Default)]

@@ -54,7 +54,7 @@ use command::request::{IdempotencyKey, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
 };
 use tokio::time::Instant;
 
@@ -169,6 +169,10 @@ pub(crate) struct PublishedState {
     pub wants_changes: Arc<AtomicBool>,
     /// The index of the committed entry that is being applied, and when its first attempt started.
     pub applying: Arc<Mutex<Option<(u64, Instant)>>>,
+    /// Interrupts the statements of the current write connection.
+    pub interrupt: Arc<Mutex<Interrupt>>,
+    /// The longest time that this process has spent on one batch of entries, in milliseconds.
+    pub apply_time_max_ms: Arc<AtomicU64>,
     /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
     /// exactly those entries.
     pub mispredicted_batches: Arc<AtomicU64>,
@@ -295,11 +299,19 @@ impl Applier {
     fn publish_state(&self) {
         if let Some(published) = &self.published {
             *published.applying.lock() = None;
+            *published.interrupt.lock() = self.interrupt_handle();
             *published.known_keys.lock() = self.known_keys();
             let enforces = self.database().writer.enforces_foreign_keys();
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
             published.captures_changes.store(captures, Ordering::Relaxed);
+        }
+    }
+
+    fn record_apply_time(&self, started_at: Instant) {
+        if let Some(published) = &self.published {
+            let elapsed_ms = started_at.elapsed().as_millis() as u64;
+            published.apply_time_max_ms.fetch_max(elapsed_ms, Ordering::Relaxed);
         }
     }
 
@@ -343,7 +355,9 @@ impl Applier {
         #[cfg(debug_assertions)]
         thread::notify_batch_listener(batch);
         self.finish_rollback()?;
+        let started_at = Instant::now();
         let applied = self.apply_entries(batch, replies);
+        self.record_apply_time(started_at);
         if applied.is_err() {
             self.crash_guard.clear();
             self.open_batch = None;

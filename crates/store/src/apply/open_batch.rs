@@ -17,6 +17,7 @@ use command::entry::{Command, CommandAction, LoadFormat};
 use command::request::WriteReply;
 use command::{Position, fault};
 use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
+use tokio::time::Instant;
 
 use crate::apply::load::{LoadOutcome, as_load};
 use crate::apply::{
@@ -105,7 +106,9 @@ impl Applier {
         let own_limit = self.options.limits.entry_memory_max;
         let writer = &mut self.database_mut().writer;
         writer.set_memory_limit(memory_bytes_max.min(own_limit));
+        let started_at = Instant::now();
         let reply = self.execute_with_retries(&entry);
+        self.record_apply_time(started_at);
         self.database_mut().writer.set_memory_limit(own_limit);
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);

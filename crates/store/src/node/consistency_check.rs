@@ -9,7 +9,8 @@
 //!                            └─ this node diverged ──► quarantine ──► step down ──► resync
 //! ```
 //!
-//! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads.
+//! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads. A node that
+//! takes far longer than the other voters to apply an entry has probably diverged, and also enters quarantine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -56,6 +57,9 @@ const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// election timeouts, the node runs anyway, since it may have the only complete log. If it wins, it then transfers
 /// leadership.
 const LEADERLESS_ELECTION_TIMEOUTS_MAX: u32 = 10;
+
+/// A node gives up on an entry after it has taken this many times as long as any voter that has applied the entry.
+const SLOW_APPLY_FACTOR: u32 = 10;
 
 /// Runs consistency checks until the node stops or is dropped.
 pub(crate) async fn run(inner: Weak<Inner>) {
@@ -150,6 +154,8 @@ impl HealthMonitor {
             .update_offsets(me, &members, clock_offsets);
         limit_writes(inner, &members, &reports);
         self.compare_reports(inner, &members, &reports);
+        quarantine_if_too_slow(inner, &members, &reports);
+        inner.raft_node.progress.interrupt_if_quarantined();
         self.compare_sqlite_versions(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
@@ -337,6 +343,34 @@ fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<Nod
     environment
         .crash_guard
         .merge_request_crashes(crashes, environment.clock.now_us());
+}
+
+/// Quarantines this node if it is still applying an entry that other voters have finished in a fraction of the time.
+///
+/// The leader has shown only that the entry terminates on its own database. For example, a recursive query can loop
+/// forever on a replica with one corrupt row, and that replica would never reach the next hash comparison.
+fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
+    let progress = &inner.raft_node.progress;
+    let applying = *progress.apply_status.applying.lock();
+    // Waiting for disk space does not count, because a resync would need even more.
+    let Some((index, since)) = applying.filter(|_| progress.apply_wait.reason().is_none()) else {
+        return;
+    };
+    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    let slowest_peer = voters
+        .filter_map(|member| reports.get(&member.peer.id))
+        .filter(|report| report.applied >= index && report.quarantine.is_none())
+        .map(|report| Duration::from_millis(report.apply_time_max_ms))
+        .max();
+    let time_max = slowest_peer.map(|time| (time * SLOW_APPLY_FACTOR).max(inner.config.slow_apply_time_min));
+    if time_max.is_some_and(|time_max| since.elapsed() > time_max) {
+        let reason = format!(
+            "entry {index} has been running for {} s, far longer than on the other voters",
+            since.elapsed().as_secs()
+        );
+        let generation = inner.databases.current().number();
+        progress.health.quarantine.enter(generation, &reason);
+    }
 }
 
 /// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry

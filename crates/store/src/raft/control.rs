@@ -293,6 +293,7 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
                 delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
                 wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
                 entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
+                apply_time_max_ms: progress.apply_status.apply_time_max_ms.load(Ordering::Relaxed),
                 request_crashes: progress.crash_guard.request_crashes(),
                 ..progress.health.report()
             };
@@ -446,6 +447,7 @@ impl From<StateHashesResponse> for HealthReport {
             delivered: response.delivered,
             wants_changes: response.wants_changes,
             entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
+            apply_time_max_ms: response.apply_time_max_ms,
             request_crashes: response.request_crashes,
         }
     }
@@ -481,6 +483,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         delivered: report.delivered,
         wants_changes: report.wants_changes,
         entry_memory_max: Some(report.entry_memory_max),
+        apply_time_max_ms: report.apply_time_max_ms,
         request_crashes: report.request_crashes,
     }
 }

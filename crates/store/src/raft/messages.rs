@@ -231,6 +231,9 @@ pub(crate) struct StateHashesResponse {
     /// The version of SQLite that the node runs.
     #[prost(string, tag = "22")]
     pub sqlite_version: String,
+    /// See [`HealthReport::apply_time_max_ms`].
+    #[prost(uint64, tag = "23")]
+    pub apply_time_max_ms: u64,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

@@ -92,6 +92,8 @@ impl NodeProgress {
                 captures_changes: Arc::default(),
                 wants_changes: Arc::default(),
                 applying: Arc::default(),
+                interrupt: Arc::default(),
+                apply_time_max_ms: Arc::default(),
                 mispredicted_batches: Arc::default(),
             },
             apply_wait: ApplyWait::default(),
@@ -146,6 +148,9 @@ impl NodeProgress {
         databases: &Databases,
         has_other_voters: bool,
     ) -> Result<(), String> {
+        if matches!(error, sqlite::Error::Interrupted) && self.health.quarantine.is_active() {
+            return Ok(());
+        }
         let reason = format!("apply: {}", error_chain(error));
         if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
             return Err(reason);
@@ -155,6 +160,16 @@ impl NodeProgress {
         }
         self.health.quarantine.enter(databases.current().number(), &reason);
         Ok(())
+    }
+
+    /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
+    /// on a diverged database, and a resync replaces that database anyway.
+    pub(crate) fn interrupt_if_quarantined(&self) {
+        // A resync needs this lock to publish its new connection, so that connection is never interrupted by mistake.
+        let applying = self.apply_status.applying.lock();
+        if applying.is_some() && self.health.quarantine.is_active() {
+            self.apply_status.interrupt.lock().request();
+        }
     }
 
     /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.

@@ -10,7 +10,7 @@ use store::{Error, Node};
 
 use crate::check::run_check;
 use crate::support::{
-    Cluster, Fault, TIMEOUT, config, execute, execute_ok, make_read_request, query, reopen, wait_for,
+    Cluster, Fault, POLL_INTERVAL, TIMEOUT, config, execute, execute_ok, make_read_request, query, reopen, wait_for,
 };
 
 /// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
@@ -305,4 +305,32 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
             .expect("served"),
         ["20016"]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
+    let configure = |config: &mut Config| {
+        config.compare_interval = Duration::from_millis(50);
+        if config.name == "c" {
+            config.limits.length_max = 100_000;
+            config.slow_apply_time_min = Duration::from_secs(1);
+        }
+    };
+    let cluster = Cluster::form_with(&["a", "b", "c"], configure).await;
+    let leader = elect_leader(&cluster, false).await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    // The table stays empty on node c, so the recursion never ends there.
+    execute_ok(&leader, &["INSERT INTO t VALUES(length(hex(zeroblob(100000))))"]).await;
+    let recursion = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c \
+                     WHERE NOT EXISTS (SELECT 1 FROM t)) SELECT max(x) FROM c";
+    let last = execute_ok(&leader, &[recursion]).await.index;
+    // Node c waits ten times as long as the slowest batch of another node, which can be long on a busy machine.
+    let (node_c, deadline) = (node_named(&cluster, "c"), tokio::time::Instant::now() + 15 * TIMEOUT);
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    while node_c.applied() < last {
+        assert!(poll.tick().await < deadline, "{:?}", node_c.status());
+    }
+    let reason = node_c.status().health.last_quarantine;
+    assert!(reason.contains("far longer than on the other voters"), "{reason}");
+    cluster.assert_converged(last).await;
 }
