@@ -21,6 +21,7 @@ pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut Se
         name: name.to_owned(),
         address: address.to_owned(),
         voter: true,
+        discard_from: None,
     };
     let members: Vec<_> = survivors
         .iter()

@@ -16,8 +16,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
+use store::apply::Position;
 use store::member::{ClusterMember, RecoveryMember};
-use store::recovery::new_membership;
+use store::recovery::new_membership::{self, RecoveryPreview};
 
 use crate::config::split_address;
 
@@ -110,13 +111,20 @@ pub fn run(command: RecoverCommand) -> ExitCode {
 
 /// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
 /// lists only this node.
-fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
-    let (id, members) = new_membership::read_last_members(dir)?;
+fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool) -> anyhow::Result<()> {
+    let RecoveryPreview { id, members, discarded } = new_membership::preview_recovery(dir, discard_from)?;
     let me = members.iter().find(|member| member.peer.id == id);
     let me =
         me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
     let mut out = io::stdout().lock();
     write!(out, "{}", format_data_loss_warning(me, &members))?;
+    if let Some((first, last)) = discarded {
+        writeln!(
+            out,
+            "\nLog entries {} to {} will be discarded. Their writes will be lost, even if they were acknowledged.",
+            first.index, last.index
+        )?;
+    }
     if !is_confirmed {
         write!(out, "\nType \"yes\" to continue: ")?;
         out.flush()?;
@@ -124,7 +132,7 @@ fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
         io::stdin().lock().read_line(&mut input)?;
         anyhow::ensure!(input.trim() == "yes", "recovery was not confirmed with \"yes\"");
     }
-    let path = write_peers_file(dir, &me.peer.name, &me.peer.address)?;
+    let path = write_peers_file(dir, &me.peer.name, &me.peer.address, discarded.map(|(first, _)| first))?;
     writeln!(
         out,
         "Wrote {}. Now start the node at its previous address, {}, with or without -join. It will run as a \
@@ -224,10 +232,14 @@ pub fn mark_peers_file_applied(dir: &Path) -> Result<(), PeersFileError> {
 }
 
 /// Writes a `peers.json` that lists a single voter, and returns its path.
-fn write_peers_file(dir: &Path, name: &str, address: &str) -> Result<PathBuf, PeersFileError> {
+fn write_peers_file(dir: &Path, name: &str, address: &str, discard_from: Option<Position>) -> Result<PathBuf, PeersFileError> {
     create_peers_file_dir(dir)?;
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
-    let text = format!("{:#}\n", json!([{"id": name, "address": address}]));
+    let mut member = json!({"id": name, "address": address});
+    if let Some(Position { term, index }) = discard_from {
+        member["discard_from"] = json!({"term": term, "index": index});
+    }
+    let text = format!("{:#}\n", json!([member]));
     fs::write(&path, text).map_err(map_io_error("write", &path))?;
     Ok(path)
 }
@@ -253,6 +265,13 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
                 ));
             }
         };
+        let discard_from = match &entry["discard_from"] {
+            Value::Null => None,
+            first => match (first["term"].as_u64(), first["index"].as_u64(), list.len()) {
+                (Some(term), Some(index), 1) => Some(Position { term, index }),
+                _ => return Err("\"discard_from\" is invalid; use quorlited recover --discard-from".to_owned()),
+            },
+        };
         if let Some(duplicate) = members.iter().find(|known| known.name == name || known.address == addr) {
             return Err(format!(
                 "nodes {} and {name} have the same id or address",
@@ -263,6 +282,7 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
             name: name.to_owned(),
             address: addr.to_owned(),
             voter: !is_replica,
+            discard_from,
         });
     }
     if !members.iter().any(|member| member.voter) {

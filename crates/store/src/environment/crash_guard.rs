@@ -260,6 +260,11 @@ impl CrashGuard {
         }
     }
 
+    /// Allows another attempt at the blocked entry, if there is one.
+    pub(crate) fn unblock_entry(&self) {
+        self.state.lock().blocked = None;
+    }
+
     /// Records that the committed entries from `first` through `last` are about to be applied. No second call is needed
     /// after the commit, because a range that the database has already applied is ignored.
     pub(crate) fn begin_batch(&self, first: u64, last: u64) {

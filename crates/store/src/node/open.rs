@@ -83,12 +83,12 @@ impl Node {
             flags.warn_if_ignored(settings);
         }
         let identity = claim_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
-        let committed_at_start = log.status().committed.map_or(0, |at| at.index);
 
         let changes = open_change_log(&mut applier, &config, &progress);
         let executor = start_executor(applier, (&config, &environment), &progress)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
         let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &progress).await?;
+        let committed_at_start = log.status().committed.map_or(0, |at| at.index);
         let raft_node = start_raft(RaftParts {
             config: &config,
             environment: &environment,
@@ -355,6 +355,10 @@ async fn recover_cluster(
     let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
+    if is_recovered {
+        // The new membership may have taken the place of a blocked entry.
+        progress.crash_guard.unblock_entry();
+    }
     progress
         .metrics
         .recoveries

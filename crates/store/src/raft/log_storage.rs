@@ -262,9 +262,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         self.entry_cache.truncate_after(last.as_ref().map(|id| id.index));
-        let (done, flushed) = make_flush_callback();
-        self.log.truncate_after(last.as_ref().map(position), done);
-        wait_for_flush(flushed).await
+        truncate_after(&self.log, last.as_ref().map(position)).await
     }
 
     async fn purge(&mut self, through: LogId) -> io::Result<()> {
@@ -306,6 +304,13 @@ impl DatabaseSync for Executor {
 pub(crate) async fn purge(log: &Log, through: Position) -> io::Result<()> {
     let (done, flushed) = make_flush_callback();
     log.purge(through, done);
+    wait_for_flush(flushed).await
+}
+
+/// Durably removes the entries after `last`, or all entries if `last` is `None`.
+pub(crate) async fn truncate_after(log: &Log, last: Option<Position>) -> io::Result<()> {
+    let (done, flushed) = make_flush_callback();
+    log.truncate_after(last, done);
     wait_for_flush(flushed).await
 }
 

@@ -11,6 +11,9 @@
 //! old cluster, and the next startup repeats all steps. The first leader of the new cluster commits all earlier entries
 //! in its log, whether or not they were committed before.
 //!
+//! If no node can apply a committed entry, the operator can also discard the end of the log
+//! ([`RecoveryMember::discard_from`]). This is the only way to drop a committed entry, and it always starts a new cluster.
+//!
 //! An operator can give the same membership to several nodes, and each node changes its log independently. Their logs
 //! may end differently, and the election must still select the most up-to-date log. Each recovery therefore increases
 //! the term by a large step that preserves the old order:
@@ -80,7 +83,8 @@ pub(crate) async fn force_new_membership(
         warn!("skipping recovery because this node has never been part of a cluster");
         return Ok(identity);
     };
-    if has_exact_members(&last, members) {
+    let discard_from = find_pending_discard(members, log, end);
+    if discard_from.is_none() && has_exact_members(&last, members) {
         info!("skipping recovery because the requested membership is already in effect");
         return Ok(identity);
     }
@@ -95,13 +99,25 @@ pub(crate) async fn force_new_membership(
     let cluster = derive_cluster_id(membership::cluster_id(&last), members);
     let me = derive_node_id(cluster, &config.name);
     let (entry_term, vote_term) = recovery_terms(end.term);
+    let last_kept = match discard_from {
+        Some(first) => find_last_kept_entry(&config.dir, log, applied, first.index)?,
+        None => end,
+    };
+    // The log never truncates entries that it knows to be committed. The vote makes the lower commit index durable.
+    log.save_committed(state.committed.min(Some(last_kept)));
     log_storage::vote_for_self(log, me, vote_term)
         .await
         .map_err(io_context("could not save a vote"))?;
     let identity = identity.switch_after_recovery(me, &last, config)?;
+    if last_kept != end {
+        warn!(first = last_kept.index + 1, last = end.index, "discarding log entries");
+        log_storage::truncate_after(log, Some(last_kept))
+            .await
+            .map_err(io_context("could not discard log entries"))?;
+    }
     let at = Position {
         term: entry_term,
-        index: end.index + 1,
+        index: last_kept.index + 1,
     };
     log_storage::append(log, make_membership_record(at, cluster, members)?)
         .await
@@ -113,6 +129,34 @@ pub(crate) async fn force_new_membership(
         "cluster recovered with new members"
     );
     Ok(identity)
+}
+
+/// Returns the first entry to discard, unless a completed recovery has already replaced that entry. `end` is the last
+/// entry of the log.
+fn find_pending_discard(members: &[RecoveryMember], log: &log::Log, end: Position) -> Option<Position> {
+    let [only] = members else { return None };
+    // The log ends before the entry after a crash between the truncation and the new membership.
+    only.discard_from
+        .filter(|first| log.position_at(first.index) == Some(*first) || end.index < first.index)
+}
+
+/// Returns the entry before `first_discarded`, or an error if the log cannot be truncated there.
+fn find_last_kept_entry(
+    dir: &Path,
+    log: &log::Log,
+    applied: &LastApplied,
+    first_discarded: u64,
+) -> Result<Position, Error> {
+    let applied = applied.position.map_or(0, |at| at.index);
+    let last_kept = first_discarded.checked_sub(1).filter(|index| *index >= applied);
+    last_kept.and_then(|index| log.position_at(index)).ok_or_else(|| {
+        let last = log.status().last.map_or(0, |at| at.index);
+        let what = format!(
+            "cannot discard entry {first_discarded}: only unapplied entries can be discarded, and this node has applied \
+             {applied} of {last} entries"
+        );
+        invalid_data_dir(dir, what)
+    })
 }
 
 /// Returns the terms for the new membership entry and for the vote that precedes it, given the `term` of the last log
@@ -201,14 +245,24 @@ fn make_membership_record(at: Position, cluster: u64, members: &[RecoveryMember]
     })
 }
 
-/// Returns a stopped node's identity and its last known members. Opens the log and the database in the same way as a
-/// normal startup.
+/// What an operator needs to know about a stopped node before recovering the cluster from it.
+pub struct RecoveryPreview {
+    /// The node's identity.
+    pub id: NodeId,
+    /// The last members that the node knows about.
+    pub members: Vec<ClusterMember>,
+    /// The first and last log entry that would be discarded, if any.
+    pub discarded: Option<(Position, Position)>,
+}
+
+/// Inspects a stopped node, for a recovery that discards the log entries from index `discard_from` on. Opens the log and
+/// the database in the same way as a normal startup.
 ///
 /// # Errors
 ///
 /// Returns [`Error::DataDirLocked`] if the node is running, or [`Error::InvalidDataDir`] if the directory has never
-/// belonged to a cluster member.
-pub fn read_last_members(dir: &Path) -> Result<(NodeId, Vec<ClusterMember>), Error> {
+/// belonged to a cluster member, or if `discard_from` is not an unapplied entry.
+pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<RecoveryPreview, Error> {
     let no_member = || invalid_data_dir(dir, "does not contain the data of a cluster member");
     let _lock = identity::lock_existing_data_dir(dir)?.ok_or_else(no_member)?;
     let identity = identity::read(dir)?.ok_or_else(no_member)?;
@@ -223,6 +277,14 @@ pub fn read_last_members(dir: &Path) -> Result<(NodeId, Vec<ClusterMember>), Err
     let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
     let last = log_storage::last_membership(&log, &applier.applied())
         .map_err(io_context("could not read the last membership"))?;
-    let members = membership::members(&last.ok_or_else(no_member)?);
-    Ok((identity.id(), members))
+    let find_discarded = |index| {
+        find_last_kept_entry(dir, &log, &applier.applied(), index)?;
+        let discarded = log.position_at(index).zip(log.status().last);
+        discarded.ok_or_else(|| invalid_data_dir(dir, format!("the log has no entry {index}")))
+    };
+    Ok(RecoveryPreview {
+        id: identity.id(),
+        members: membership::members(&last.ok_or_else(no_member)?),
+        discarded: discard_from.map(find_discarded).transpose()?,
+    })
 }

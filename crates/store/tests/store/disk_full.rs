@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use command::request::ReadLevel;
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::config::Config;
+use store::member::RecoveryMember;
+use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node};
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, read_ids, reopen, wait_for};
 
 /// A simulated disk that is full once the WAL exceeds 2 MB, until `has_free_space` is set.
 #[derive(Default)]
@@ -74,6 +76,44 @@ async fn follower_waits_for_disk_space_across_restart() {
     disk.has_free_space.store(true, Ordering::Relaxed);
     cluster.assert_converged(last).await;
     assert_eq!(follower.status().apply_wait_reason, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
+    let (mut cluster, _disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
+    let survivor = cluster.nodes[2].clone();
+    while cluster.leader().await.peer().name == "c" {
+        survivor.transfer_leadership(None, TIMEOUT).await.ok();
+    }
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(1)"]).await;
+    let index = execute_ok(&leader, &[LARGE_INSERT]).await.index;
+    // The next append makes the survivor's commit index durable.
+    let last = execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index;
+    assert_eq!(wait_until_apply_pauses(&survivor).await, index);
+    wait_for("the last entry", || (survivor.status().flushed >= last).then_some(())).await;
+    let (old_cluster_id, mut config) = (survivor.cluster_id(), cluster.stop(&survivor).await);
+    drop(survivor);
+
+    for not_unapplied in [0, index - 1, last + 1000] {
+        assert!(preview_recovery(&config.dir, Some(not_unapplied)).is_err());
+    }
+    let preview = preview_recovery(&config.dir, Some(index)).expect("an unapplied entry");
+    config.recovery = Some(vec![RecoveryMember {
+        name: config.name.clone(),
+        address: config.address.clone(),
+        voter: true,
+        discard_from: preview.discarded.map(|(first, _)| first),
+    }]);
+    // A second start with the same recovery must keep the writes of the new cluster.
+    for (id, expected) in [(3, &[1, 3][..]), (4, &[1, 3, 4])] {
+        let node = reopen(config.clone(), &Arc::default()).await;
+        node.wait_ready(TIMEOUT).await.expect("ready");
+        assert_ne!(node.cluster_id(), old_cluster_id);
+        execute_ok(&node, &[&format!("INSERT INTO t VALUES({id})")]).await;
+        assert_eq!(read_ids(&node).await, expected);
+        node.shutdown().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,6 +14,7 @@ fn make_recovery_voters(names: &[&str]) -> Option<Vec<RecoveryMember>> {
         name: (*name).to_owned(),
         address: format!("{name}:4002"),
         voter: true,
+        discard_from: None,
     };
     Some(names.iter().map(member).collect())
 }
@@ -177,6 +178,7 @@ async fn node_missing_from_new_membership_fails_to_start_and_keeps_its_data() {
                 name: "a".to_owned(),
                 address: "elsewhere:4002".to_owned(),
                 voter: true,
+                discard_from: None,
             }]),
             "use the same address in both places",
         ),

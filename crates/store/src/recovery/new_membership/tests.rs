@@ -8,6 +8,7 @@ fn make_members(names: &[&str]) -> Vec<RecoveryMember> {
         name: (*name).to_owned(),
         address: format!("{name}:4002"),
         voter: true,
+        discard_from: None,
     };
     names.iter().map(member).collect()
 }

@@ -40,11 +40,13 @@ fn parses_members_and_reports_invalid_files() {
 fn peers_file_is_applied_only_once() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(read_peers_file(dir.path()).unwrap(), None);
-    write_peers_file(dir.path(), "a", "a:1").unwrap();
-    assert_eq!(
-        read_peers_file(dir.path()).unwrap().map(|members| members.len()),
-        Some(1)
-    );
+    let discard_from = Some(Position {
+        term: (1 << 60) + 1,
+        index: 7,
+    });
+    write_peers_file(dir.path(), "a", "a:1", discard_from).unwrap();
+    let members = read_peers_file(dir.path()).unwrap().unwrap();
+    assert_eq!((members.len(), members[0].discard_from), (1, discard_from));
     mark_peers_file_applied(dir.path()).unwrap();
     assert_eq!(read_peers_file(dir.path()).unwrap(), None);
 }
