@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use command::request::{ReadLevel, RequestKind, Statement, WriteReply};
+use futures_util::FutureExt;
 use store::config::Config;
+use store::member::{NodeId, Peer};
 use store::node::write_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::transactions::make_commit_key;
 
 const ENDLESS_INSERT: &str =
     "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
@@ -104,6 +107,51 @@ async fn running_write_is_rejected_when_leadership_moves() {
     assert!(matches!(result, Err(Error::NotLeader { .. })), "{result:?}");
     let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(1)"]).await;
     cluster.assert_converged(last.index).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let (_blocker, id) = start_endless_write(&leader).await;
+    let short = Duration::from_millis(500);
+    for (sql, timeout) in [(ENDLESS_INSERT, short), ("INSERT INTO t VALUES(1)", 100 * TIMEOUT)] {
+        let mut write = leader.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        write.key = Some(make_commit_key(sql));
+        // Queue the write, and then disconnect.
+        drop(leader.write_with(write, WriteOptions::default(), timeout).now_or_never());
+    }
+    let are_all_old = || leader.active_writes().iter().all(|write| write.age > short);
+    wait_for("the deadline", || are_all_old().then_some(())).await;
+    assert!(leader.cancel_write(id));
+    execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
+    assert_eq!(read_table(&leader).await, ["1", "2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_write_yields_to_a_membership_change_and_runs_again() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let (endless, id) = start_endless_write(&leader).await;
+    let replica = Peer {
+        id: NodeId(7),
+        name: "b".to_owned(),
+        address: "b:4002".to_owned(),
+    };
+    leader.add_member(replica, false).await.expect("a new member");
+    let is_running = || leader.active_writes().iter().any(|write| write.is_running);
+    wait_for("a second attempt", || is_running().then_some(())).await;
+    assert!(leader.cancel_write(id));
+    assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vacuum_can_be_canceled_while_it_waits() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let ((_blocker, blocker_id), before) = (start_endless_write(&leader).await, leader.applied());
+    let vacuum = queue_write(&leader, "VACUUM", WriteOptions::default()).await;
+    let listed = leader.active_writes().into_iter().find(|write| write.sql == "VACUUM");
+    assert!(leader.cancel_write(listed.expect("a listed write").id) && leader.cancel_write(blocker_id));
+    assert!(matches!(vacuum.await.expect("no panic"), Err(Error::WriteCanceled)));
+    assert_eq!(execute_ok(&leader, &["DELETE FROM t"]).await.index, before + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

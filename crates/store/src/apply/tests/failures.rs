@@ -388,3 +388,22 @@ fn the_wal_stays_small_under_steady_writes() {
         assert!(largest < 40 << 20, "in background {in_background}: {largest} bytes");
     }
 }
+
+#[test]
+fn failed_rollback_of_an_open_batch_is_completed_before_the_next_batch() {
+    let mut faulty = FaultyFixture::new();
+    faulty.apply(&[make_create_table_entry()]).unwrap();
+    let disk = faulty.disk.clone();
+    let applier = faulty.fixture().applier();
+    let schema_change = make_write_entry(2, make_execute_request(&["CREATE TABLE u(a)"]));
+    applier.execute_ahead(schema_change, i64::MAX).unwrap();
+    // The rollback has to read the schema again.
+    disk.inject_failure("read", "", FaultAction::Full);
+    let error = applier.discard_open_batch().unwrap_err();
+    assert!(error.is_retryable(), "{error}");
+    disk.clear_failure();
+    applier.discard_open_batch().unwrap();
+    assert_eq!(applier.next_position(1).map(|at| at.index), Some(2));
+    applier.execute_ahead(make_insert_entry(2, 10), i64::MAX).unwrap();
+    assert_eq!(faulty.apply(&[make_insert_entry(2, 10)]).unwrap(), 1);
+}

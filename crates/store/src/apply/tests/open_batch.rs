@@ -85,3 +85,13 @@ fn entry_that_rolls_back_the_transaction_must_be_first_in_its_batch() {
     applier.execute_ahead(make_insert(3, 1), i64::MAX).unwrap();
     assert_applies_like_follower(&mut leader, &[conflict(2), make_insert(3, 1)]);
 }
+
+#[test]
+fn batch_whose_only_entry_failed_is_never_committed() {
+    let mut leader = make_fixture();
+    let applier = leader.applier();
+    applier.interrupt_handle().request_after(20);
+    assert!(applier.execute_ahead(make_entry(2, ENDLESS_INSERT), i64::MAX).is_err());
+    applier.interrupt_handle().clear();
+    assert_applies_like_follower(&mut leader, &[make_insert(2, 1)]);
+}
