@@ -36,6 +36,10 @@ const ELECTION_POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// year.
 const WRONG_CLOCK_OFFSETS_US: [i64; 2] = [30_000_000, 365 * 24 * 3600 * 1_000_000];
 
+/// How long a node is unable to apply entries. This exceeds every timeout of the server and its clients, none of which
+/// may undo a committed entry (invariant D13).
+const STALL_DURATION: Duration = Duration::from_secs(32);
+
 /// Injects faults until the fault phase ends.
 pub struct Nemesis {
     world: Arc<World>,
@@ -100,6 +104,8 @@ impl Nemesis {
             SimFault::FullDisk => self.fill_disk(machine),
             SimFault::Recovery => self.force_disaster_recovery(machine).await,
             SimFault::Poison => self.inject_poison(machine).await,
+            SimFault::StalledLeader => self.stall_leader(),
+            SimFault::LeaderRemoval => self.remove_leader().await,
         }
     }
 
@@ -223,6 +229,10 @@ impl Nemesis {
     fn slow_down_route(&mut self, machine: MachineId) {
         self.record_fault("slow route", machine);
         let other = self.pick_other_machine(machine);
+        self.slow_down_route_to(machine, other);
+    }
+
+    fn slow_down_route_to(&mut self, machine: MachineId, other: MachineId) {
         let slowdown = u32::try_from(self.rng.between(5, 60)).unwrap_or(5);
         self.world
             .network
@@ -418,6 +428,49 @@ impl Nemesis {
         });
     }
 
+    /// Keeps the leader from applying the entries that it commits. The other nodes show those entries to their readers
+    /// and change feeds, so the entries must survive.
+    fn stall_leader(&mut self) {
+        if let Some((leader, _)) = self.world.leader() {
+            self.stall_apply(leader);
+        }
+    }
+
+    /// Fills the disk that stores SQLite's files for [`STALL_DURATION`], unless the fault phase ends before that.
+    fn stall_apply(&mut self, machine: MachineId) {
+        let has_time = self.world.fault_phase_elapsed() + STALL_DURATION < self.world.plan.fault_phase;
+        let Some(running) = self.world.machines[machine].running().filter(|_| has_time) else {
+            return;
+        };
+        self.record_fault("stalled apply", machine);
+        running.files.fill_disk();
+        tokio::spawn(async move {
+            tokio::time::sleep(STALL_DURATION).await;
+            running.files.free_disk();
+        });
+    }
+
+    /// Makes the leader remove itself, and wipes it. Its routes are slow, so that it appends and acknowledges writes
+    /// after the last entry of the removal. Those writes must survive, even if no remaining node can apply them for a
+    /// long time.
+    async fn remove_leader(&mut self) {
+        let Some((leader, _)) = self.world.leader().filter(|_| self.world.plan.voters > 1) else {
+            return;
+        };
+        if !self.can_lose_one_node().await {
+            return;
+        }
+        self.record_fault("leader removal", leader);
+        let is_stalling = self.rng.one_in(4);
+        for other in (0..self.world.machines.len()).filter(|other| *other != leader) {
+            self.slow_down_route_to(leader, other);
+            if is_stalling {
+                self.stall_apply(other);
+            }
+        }
+        self.remove_and_wipe(leader, &[leader]).await;
+    }
+
     /// Temporarily makes log fsyncs take up to a second.
     fn slow_down_disk(&mut self, machine: MachineId) {
         self.record_fault("slow disk", machine);
@@ -570,26 +623,31 @@ impl Nemesis {
         running.process.crash_now(CrashKind::Wipe);
     }
 
-    /// Removes the nodes on `machines` from the cluster, and wipes each machine whose removal is confirmed. The
-    /// simulated operator later adds the wiped machines as new nodes. If only the leader remains, a `/boot` import may
-    /// run on the leader in between.
+    /// Replaces the followers on `machines`; see [`Self::remove_and_wipe`].
     async fn replace_nodes(&mut self, machines: &[MachineId]) {
         // Two overlapping replacements could wipe two of the three voters, which may have the only copies of a write.
         if !self.can_lose_one_node().await {
             return;
         }
-        let Some((leader, running)) = self.world.leader() else {
+        let Some((leader, _)) = self.world.leader().filter(|(leader, _)| !machines.contains(leader)) else {
             return;
         };
-        if machines.contains(&leader) {
-            return;
-        }
         let kind = if machines.len() > 1 {
             "replacement of all followers"
         } else {
             "replacement"
         };
         self.record_fault(kind, machines[0]);
+        self.remove_and_wipe(leader, machines).await;
+    }
+
+    /// Has `leader` remove the nodes on `machines` from the cluster, and wipes each machine whose removal is confirmed.
+    /// The simulated operator later adds the wiped machines as new nodes. If only the leader remains, a `/boot` import
+    /// may run on the leader in between.
+    async fn remove_and_wipe(&mut self, leader: MachineId, machines: &[MachineId]) {
+        let Some(running) = self.world.machines[leader].running() else {
+            return;
+        };
         for machine in machines {
             self.world.machines[*machine].set_retiring(true);
         }

@@ -81,6 +81,11 @@ pub enum SimFault {
     Recovery,
     /// A write crashes every leader that executes it, or one machine that applies it.
     Poison,
+    /// The leader cannot apply committed entries for half a minute, while the other nodes apply and serve them.
+    StalledLeader,
+    /// The leader removes itself while it still accepts writes. In some cases, the remaining nodes cannot apply those
+    /// writes for half a minute.
+    LeaderRemoval,
 }
 
 /// The base weight of each fault, before the seed adjusts it.
@@ -124,6 +129,11 @@ const VOTERS_MAX: usize = 3;
 /// In the seeds that enable poisoned entries, about one fault in this many is a [`SimFault::Poison`]. Each poisoned
 /// write causes several crashes.
 const POISON_ONE_IN: u64 = 12;
+
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::LeaderRemoval`].
+const LEADER_REMOVAL_ONE_IN: u64 = 8;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::StalledLeader`].
+const STALLED_LEADER_ONE_IN: u64 = 24;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -225,15 +235,19 @@ impl SimPlan {
         if faults.iter().all(|(weight, _)| *weight == 0) {
             faults = FAULT_WEIGHTS.iter().copied().filter(is_allowed).collect();
         }
-        // The next two faults were added later and have their own RNGs, so that they do not change the other random
-        // choices that are made for a given seed.
-        if mutation.is_none() && voters == VOTERS_MAX && SeededRng::new(seed, "recovery").one_in(3) {
-            let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
-            faults.push((all / RECOVERY_ONE_IN + 1, SimFault::Recovery));
-        }
-        if mutation.is_none() && workload == SimWorkload::Mixed && SeededRng::new(seed, "poison").one_in(3) {
-            let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
-            faults.push((all / POISON_ONE_IN + 1, SimFault::Poison));
+        // These faults were added later and have their own RNGs, so that they do not change the other random choices
+        // that are made for a given seed.
+        let is_mixed = workload == SimWorkload::Mixed;
+        for (name, is_possible, one_in, fault) in [
+            ("recovery", voters == VOTERS_MAX, RECOVERY_ONE_IN, SimFault::Recovery),
+            ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
+            ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
+            ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
+        ] {
+            if mutation.is_none() && is_possible && SeededRng::new(seed, name).one_in(3) {
+                let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
+                faults.push((all / one_in + 1, fault));
+            }
         }
         if let Some(fault) = mutation.and_then(fault_that_exposes) {
             faults.push((faults.iter().map(|(weight, _)| weight).sum(), fault));
