@@ -480,7 +480,10 @@ async fn propose_batch(
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
         }
-        if let Some(cause) = abort_cause.as_ref().filter(|_| reply.as_ref().is_ok_and(sql::is_aborted)) {
+        if let Some(cause) = abort_cause
+            .as_ref()
+            .filter(|_| reply.as_ref().is_ok_and(sql::is_aborted))
+        {
             reply = Err(cause.clone());
         }
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)

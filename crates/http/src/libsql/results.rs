@@ -159,7 +159,9 @@ impl From<Error> for HranaError {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::NotAppended => "SQLITE_BUSY",
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive => "SQLITE_INTERRUPT",
+            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive => {
+                "SQLITE_INTERRUPT"
+            }
             FailureKind::DiskFull => "SQLITE_FULL",
             FailureKind::TooLarge => "SQLITE_TOOBIG",
             FailureKind::Unauthorized => "SQLITE_AUTH",

@@ -28,11 +28,13 @@ mod tests {
     mod recover;
 }
 
-const USAGE: &str = "Usage: quorlited recover [--yes] --single-node <data directory>
+const USAGE: &str = "Usage: quorlited recover [--yes] [--discard-from <index>] --single-node <data directory>
 
 Makes a stopped node the only member of its cluster. Use this only if a majority of the voters is permanently lost.
 Explains what data may be lost, and prompts for confirmation before changing anything.
 
+  --discard-from <index>
+    \tdiscard this unapplied log entry and all later entries, even if they were acknowledged
   --yes
     \tskip the confirmation prompt
 ";
@@ -46,6 +48,8 @@ pub enum RecoverCommand {
     SingleNode {
         /// The data directory.
         dir: String,
+        /// The index of the first log entry to discard.
+        discard_from: Option<u64>,
         /// Whether `--yes` was given, which skips the confirmation prompt.
         is_confirmed: bool,
     },
@@ -60,8 +64,13 @@ pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
         return None;
     }
     let (mut dir, mut is_confirmed, mut has_single_node) = (None, false, false);
-    for arg in rest {
+    let (mut discard_from, mut rest) = (None, rest.iter());
+    while let Some(arg) = rest.next() {
         match arg.as_str() {
+            "-discard-from" | "--discard-from" => match rest.next().and_then(|index| index.parse().ok()) {
+                None => return Some(RecoverCommand::UsageError(format!("{arg} requires a log index"))),
+                index => discard_from = index,
+            },
             "-h" | "-help" | "--help" => return Some(RecoverCommand::Help),
             "-yes" | "--yes" => is_confirmed = true,
             "-single-node" | "--single-node" => has_single_node = true,
@@ -81,7 +90,11 @@ pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
              docs/operations/disaster-recovery.md)"
                 .to_owned(),
         ),
-        Some(dir) => RecoverCommand::SingleNode { dir, is_confirmed },
+        Some(dir) => RecoverCommand::SingleNode {
+            dir,
+            discard_from,
+            is_confirmed,
+        },
     })
 }
 
@@ -102,7 +115,11 @@ pub fn run(command: RecoverCommand) -> ExitCode {
             fail(&format!("{line}\n{USAGE}"));
             ExitCode::from(2)
         }
-        RecoverCommand::SingleNode { dir, is_confirmed } => match recover_single_node(Path::new(&dir), is_confirmed) {
+        RecoverCommand::SingleNode {
+            dir,
+            discard_from,
+            is_confirmed,
+        } => match recover_single_node(Path::new(&dir), discard_from, is_confirmed) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => fail(&format!("nothing was changed: {error:#}\n")),
         },
@@ -232,7 +249,12 @@ pub fn mark_peers_file_applied(dir: &Path) -> Result<(), PeersFileError> {
 }
 
 /// Writes a `peers.json` that lists a single voter, and returns its path.
-fn write_peers_file(dir: &Path, name: &str, address: &str, discard_from: Option<Position>) -> Result<PathBuf, PeersFileError> {
+fn write_peers_file(
+    dir: &Path,
+    name: &str,
+    address: &str,
+    discard_from: Option<Position>,
+) -> Result<PathBuf, PeersFileError> {
     create_peers_file_dir(dir)?;
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let mut member = json!({"id": name, "address": address});

@@ -31,6 +31,12 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
     );
     cluster.nodes.clear();
 
+    let (code, _, rejected) = run_quorlited(&[&args[..], &["--discard-from", "1000"]].concat());
+    assert!(
+        code == Some(1) && rejected.contains("cannot discard entry 1000"),
+        "{rejected}"
+    );
+
     // Standard input is empty, so the command receives no confirmation at its prompt and must fail.
     let unconfirmed = Command::new(env!("CARGO_BIN_EXE_quorlited"))
         .args(args)

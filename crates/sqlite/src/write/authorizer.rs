@@ -84,7 +84,14 @@ pub(super) fn authorize_opened_tables(
     }
     for &table_name in &opened.names {
         let column_name = "";
-        check_application_tables(context, &AuthAction::Read { table_name, column_name }, false)?;
+        check_application_tables(
+            context,
+            &AuthAction::Read {
+                table_name,
+                column_name,
+            },
+            false,
+        )?;
         authorize_read(context, table_name, column_name)?;
     }
     Ok(())

@@ -54,7 +54,8 @@ use command::request::{IdempotencyKey, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy,
+    reply_bytes,
 };
 use tokio::time::Instant;
 

@@ -86,9 +86,9 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
         survivor.transfer_leadership(None, TIMEOUT).await.ok();
     }
     let leader = cluster.leader().await;
-    execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(1)"]).await;
+    let kept = execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(1)"]).await;
+    cluster.assert_converged(kept.index).await;
     let index = execute_ok(&leader, &[LARGE_INSERT]).await.index;
-    // The next append makes the survivor's commit index durable.
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index;
     assert_eq!(wait_until_apply_pauses(&survivor).await, index);
     wait_for("the last entry", || (survivor.status().flushed >= last).then_some(())).await;

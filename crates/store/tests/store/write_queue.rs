@@ -118,7 +118,11 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
         let mut write = leader.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
         write.key = Some(make_commit_key(sql));
         // Queue the write, and then disconnect.
-        drop(leader.write_with(write, WriteOptions::default(), timeout).now_or_never());
+        drop(
+            leader
+                .write_with(write, WriteOptions::default(), timeout)
+                .now_or_never(),
+        );
     }
     let are_all_old = || leader.active_writes().iter().all(|write| write.age > short);
     wait_for("the deadline", || are_all_old().then_some(())).await;

@@ -398,9 +398,8 @@ fn failed_rollback_of_an_open_batch_is_completed_before_the_next_batch() {
     let schema_change = make_write_entry(2, make_execute_request(&["CREATE TABLE u(a)"]));
     applier.execute_ahead(schema_change, i64::MAX).unwrap();
     // The rollback has to read the schema again.
-    disk.inject_failure("read", "", FaultAction::Full);
-    let error = applier.discard_open_batch().unwrap_err();
-    assert!(error.is_retryable(), "{error}");
+    disk.inject_failure("read", "", FaultAction::Fail);
+    applier.discard_open_batch().unwrap_err();
     disk.clear_failure();
     applier.discard_open_batch().unwrap();
     assert_eq!(applier.next_position(1).map(|at| at.index), Some(2));

@@ -10,7 +10,11 @@ fn parse_command_line(text: &str) -> Option<RecoverCommand> {
 fn recover_requires_the_single_node_flag_and_one_data_directory() {
     let single_node = |is_confirmed| {
         let dir = "d".to_owned();
-        Some(RecoverCommand::SingleNode { dir, is_confirmed })
+        Some(RecoverCommand::SingleNode {
+            dir,
+            discard_from: None,
+            is_confirmed,
+        })
     };
     assert_eq!(parse_command_line("recover d --single-node"), single_node(false));
     assert_eq!(parse_command_line("recover --yes -single-node d"), single_node(true));

@@ -144,11 +144,16 @@ fn case_sensitive_like_is_rejected_while_a_rollback_can_restore_an_index_with_li
         "DROP INDEX i; PRAGMA case_sensitive_like=ON; INSERT OR ROLLBACK INTO t VALUES(1), (1)",
     ] {
         let result = db.execute(sql);
-        assert!(result.starts_with("!PRAGMA case_sensitive_like cannot"), "{sql}: {result}");
+        assert!(
+            result.starts_with("!PRAGMA case_sensitive_like cannot"),
+            "{sql}: {result}"
+        );
     }
     assert!(!db.execute("DROP INDEX i").starts_with('!'));
     let temp_index = "CREATE TEMP TABLE u(a); CREATE INDEX j ON u(a) WHERE a LIKE 'x%'";
-    let result = db.execute(&format!("{temp_index}; PRAGMA case_sensitive_like=ON; CREATE TABLE v(a)"));
+    let result = db.execute(&format!(
+        "{temp_index}; PRAGMA case_sensitive_like=ON; CREATE TABLE v(a)"
+    ));
     assert!(result.starts_with("!PRAGMA case_sensitive_like cannot"), "{result}");
     let result = db.execute("CREATE TABLE v(a); PRAGMA case_sensitive_like=ON; CREATE TABLE w(a)");
     assert!(!result.starts_with('!'), "{result}");
