@@ -16,8 +16,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
+use store::apply::Position;
 use store::member::{ClusterMember, RecoveryMember};
-use store::recovery::new_membership;
+use store::recovery::new_membership::{self, RecoveryPreview};
 
 use crate::config::split_address;
 
@@ -27,11 +28,13 @@ mod tests {
     mod recover;
 }
 
-const USAGE: &str = "Usage: quorlited recover [--yes] --single-node <data directory>
+const USAGE: &str = "Usage: quorlited recover [--yes] [--discard-from <index>] --single-node <data directory>
 
 Makes a stopped node the only member of its cluster. Use this only if a majority of the voters is permanently lost.
 Explains what data may be lost, and prompts for confirmation before changing anything.
 
+  --discard-from <index>
+    \tdiscard this unapplied log entry and all later entries, even if they were acknowledged
   --yes
     \tskip the confirmation prompt
 ";
@@ -45,6 +48,8 @@ pub enum RecoverCommand {
     SingleNode {
         /// The data directory.
         dir: String,
+        /// The index of the first log entry to discard.
+        discard_from: Option<u64>,
         /// Whether `--yes` was given, which skips the confirmation prompt.
         is_confirmed: bool,
     },
@@ -59,8 +64,13 @@ pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
         return None;
     }
     let (mut dir, mut is_confirmed, mut has_single_node) = (None, false, false);
-    for arg in rest {
+    let (mut discard_from, mut rest) = (None, rest.iter());
+    while let Some(arg) = rest.next() {
         match arg.as_str() {
+            "-discard-from" | "--discard-from" => match rest.next().and_then(|index| index.parse().ok()) {
+                None => return Some(RecoverCommand::UsageError(format!("{arg} requires a log index"))),
+                index => discard_from = index,
+            },
             "-h" | "-help" | "--help" => return Some(RecoverCommand::Help),
             "-yes" | "--yes" => is_confirmed = true,
             "-single-node" | "--single-node" => has_single_node = true,
@@ -80,7 +90,11 @@ pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
              docs/operations/disaster-recovery.md)"
                 .to_owned(),
         ),
-        Some(dir) => RecoverCommand::SingleNode { dir, is_confirmed },
+        Some(dir) => RecoverCommand::SingleNode {
+            dir,
+            discard_from,
+            is_confirmed,
+        },
     })
 }
 
@@ -101,7 +115,11 @@ pub fn run(command: RecoverCommand) -> ExitCode {
             fail(&format!("{line}\n{USAGE}"));
             ExitCode::from(2)
         }
-        RecoverCommand::SingleNode { dir, is_confirmed } => match recover_single_node(Path::new(&dir), is_confirmed) {
+        RecoverCommand::SingleNode {
+            dir,
+            discard_from,
+            is_confirmed,
+        } => match recover_single_node(Path::new(&dir), discard_from, is_confirmed) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => fail(&format!("nothing was changed: {error:#}\n")),
         },
@@ -110,13 +128,20 @@ pub fn run(command: RecoverCommand) -> ExitCode {
 
 /// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
 /// lists only this node.
-fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
-    let (id, members) = new_membership::read_last_members(dir)?;
+fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool) -> anyhow::Result<()> {
+    let RecoveryPreview { id, members, discarded } = new_membership::preview_recovery(dir, discard_from)?;
     let me = members.iter().find(|member| member.peer.id == id);
     let me =
         me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
     let mut out = io::stdout().lock();
     write!(out, "{}", format_data_loss_warning(me, &members))?;
+    if let Some((first, last)) = discarded {
+        writeln!(
+            out,
+            "\nLog entries {} to {} will be discarded. Their writes will be lost, even if they were acknowledged.",
+            first.index, last.index
+        )?;
+    }
     if !is_confirmed {
         write!(out, "\nType \"yes\" to continue: ")?;
         out.flush()?;
@@ -124,7 +149,7 @@ fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
         io::stdin().lock().read_line(&mut input)?;
         anyhow::ensure!(input.trim() == "yes", "recovery was not confirmed with \"yes\"");
     }
-    let path = write_peers_file(dir, &me.peer.name, &me.peer.address)?;
+    let path = write_peers_file(dir, &me.peer.name, &me.peer.address, discarded.map(|(first, _)| first))?;
     writeln!(
         out,
         "Wrote {}. Now start the node at its previous address, {}, with or without -join. It will run as a \
@@ -224,10 +249,19 @@ pub fn mark_peers_file_applied(dir: &Path) -> Result<(), PeersFileError> {
 }
 
 /// Writes a `peers.json` that lists a single voter, and returns its path.
-fn write_peers_file(dir: &Path, name: &str, address: &str) -> Result<PathBuf, PeersFileError> {
+fn write_peers_file(
+    dir: &Path,
+    name: &str,
+    address: &str,
+    discard_from: Option<Position>,
+) -> Result<PathBuf, PeersFileError> {
     create_peers_file_dir(dir)?;
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
-    let text = format!("{:#}\n", json!([{"id": name, "address": address}]));
+    let mut member = json!({"id": name, "address": address});
+    if let Some(Position { term, index }) = discard_from {
+        member["discard_from"] = json!({"term": term, "index": index});
+    }
+    let text = format!("{:#}\n", json!([member]));
     fs::write(&path, text).map_err(map_io_error("write", &path))?;
     Ok(path)
 }
@@ -253,6 +287,13 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
                 ));
             }
         };
+        let discard_from = match &entry["discard_from"] {
+            Value::Null => None,
+            first => match (first["term"].as_u64(), first["index"].as_u64(), list.len()) {
+                (Some(term), Some(index), 1) => Some(Position { term, index }),
+                _ => return Err("\"discard_from\" is invalid; use quorlited recover --discard-from".to_owned()),
+            },
+        };
         if let Some(duplicate) = members.iter().find(|known| known.name == name || known.address == addr) {
             return Err(format!(
                 "nodes {} and {name} have the same id or address",
@@ -263,6 +304,7 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
             name: name.to_owned(),
             address: addr.to_owned(),
             voter: !is_replica,
+            discard_from,
         });
     }
     if !members.iter().any(|member| member.voter) {

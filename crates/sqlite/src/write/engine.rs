@@ -45,13 +45,10 @@ const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WH
 const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
                               OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
-/// Query that estimates the cost of parsing the schema: the size of all definitions, plus a fixed overhead per object.
-const SELECT_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) FROM sqlite_schema";
-/// Like [`SELECT_SCHEMA_BYTES`], but includes TEMP tables. Running this query opens the TEMP database.
-const SELECT_ALL_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) \
-                                       FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM sqlite_temp_schema)";
 const SELECT_DEFINITIONS_WITH_LIKE: &str =
     "SELECT type, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
+const SELECT_TEMP_DEFINITIONS_WITH_LIKE: &str =
+    "SELECT type, sql FROM sqlite_temp_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
 const LIKE_IN_SCHEMA_MESSAGE: &str =
     "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
@@ -125,22 +122,21 @@ impl<'a> Engine<'a> {
         Ok((Some(statement), flags, tail))
     }
 
-    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    /// Authorizes the reads of a newly prepared statement that SQLite's calls to the authorizer do not fully describe.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let protected_tables = self.context.protected_tables.lock();
-        if !protected_tables.may_hide_tables(sql) {
+        if !protected_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
             return Ok(());
         }
-        for table in protected_tables.opened_by(statement)?.names {
-            if let Err(reason) = authorizer::authorize_opened_table(self.context, table) {
-                statement.exclude_from_cache();
-                return Err(SqlError {
-                    is_prepare_error: true,
-                    ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
-                });
+        let opened = protected_tables.opened_by(statement)?;
+        let is_write = !statement.is_readonly() && !statement.is_explain();
+        authorizer::authorize_opened_tables(self.context, &opened, is_write).map_err(|reason| {
+            statement.exclude_from_cache();
+            SqlError {
+                is_prepare_error: true,
+                ..SqlError::with_code(ffi::SQLITE_AUTH, reason)
             }
-        }
-        Ok(())
+        })
     }
 
     /// Runs an internal statement that is not expected to fail.
@@ -312,25 +308,37 @@ impl<'a> Engine<'a> {
         }
     }
 
-    /// Returns an error if the `wanted` settings cannot be used with this schema.
+    /// Returns an error if the `wanted` settings cannot be used after statements with `flags`.
     ///
     /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated column,
-    /// after which SQLite would fail to reload a schema that has one.
-    pub(crate) fn check_settings(&self, wanted: EnabledSettings) -> Result<Option<SqlError>, Error> {
-        if !wanted.has(Setting::CaseSensitiveLike) {
-            return Ok(None);
-        }
+    /// after which SQLite would fail to reload a schema that has one. That includes an index that the entry has
+    /// dropped, because a rollback would restore the index.
+    pub(crate) fn check_settings(
+        &self,
+        wanted: EnabledSettings,
+        flags: StatementFlags,
+    ) -> Result<Option<SqlError>, Error> {
+        let is_forbidden = wanted.has(Setting::CaseSensitiveLike)
+            && (flags.has(StatementFlags::CHANGES_SCHEMA_WITH_LIKE) || self.schema_uses_like()?);
+        Ok(is_forbidden.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
+    }
+
+    /// Returns whether an index or a generated column may use LIKE.
+    pub(crate) fn schema_uses_like(&self) -> Result<bool, Error> {
         let mut uses_like = false;
-        self.with_internal("read the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_DEFINITIONS_WITH_LIKE, &[], |row| {
-                if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
-                    let definition = String::from_utf8_lossy(definition);
-                    let has = |word| sql::contains_word(&definition, word);
-                    uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
-                }
-            })
-        })?;
-        Ok(uses_like.then(|| SqlError::new(LIKE_IN_SCHEMA_MESSAGE)))
+        let temp_query = self.has_temp_database().then_some(SELECT_TEMP_DEFINITIONS_WITH_LIKE);
+        for query in temp_query.into_iter().chain([SELECT_DEFINITIONS_WITH_LIKE]) {
+            self.with_internal("read the schema", |cached_connection| {
+                system_tables::for_each_row(cached_connection, query, &[], |row| {
+                    if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
+                        let definition = String::from_utf8_lossy(definition);
+                        let has = |word| sql::contains_word(&definition, word);
+                        uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
+                    }
+                })
+            })?;
+        }
+        Ok(uses_like)
     }
 
     /// Applies the `wanted` settings to the connection.
@@ -444,24 +452,6 @@ impl<'a> Engine<'a> {
         }
         *self.context.virtual_tables.lock() = found;
         Ok(())
-    }
-
-    /// Returns the size of the schema, which estimates the cost of reloading it after a change.
-    pub(crate) fn schema_bytes(&self) -> Result<u64, Error> {
-        let mut bytes = 0;
-        let sql = if self.has_temp_database() {
-            SELECT_ALL_SCHEMA_BYTES
-        } else {
-            SELECT_SCHEMA_BYTES
-        };
-        self.with_internal("measure the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, sql, &[], |row| {
-                if let [CellRef::Integer(sum)] = row {
-                    bytes = sum.unsigned_abs();
-                }
-            })
-        })?;
-        Ok(bytes)
     }
 
     /// Returns whether any foreign key references a system table or a `quorlite run` table. Such a key could prevent
@@ -763,6 +753,8 @@ impl StatementFlags {
     pub(crate) const SELECT: Self = Self(1 << 23);
     /// The statement is CREATE TRIGGER.
     pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
+    /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
+    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
