@@ -13,6 +13,8 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use crate::libsql::results::{GroupOutcome, HranaError, ResultFormat, ResultWriter, add_reply};
 use crate::tests::TestServer;
 
+mod resend;
+
 /// Sends requests on one stream and returns the response.
 async fn post_pipeline(server: &TestServer, baton: &Value, requests: Value) -> Value {
     let body = json!({ "baton": baton, "requests": requests });

@@ -1,16 +1,16 @@
 //! Runs `quorlite proxy` in front of real nodes, and tests what an ordinary client sees when a node fails.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::node::{Node, WAIT_TIMEOUT, send_signal, wait_until};
+use crate::node::{Node, WAIT_TIMEOUT, http_get, send_signal, wait_until};
 
 /// A running proxy, which is killed when the test ends.
 pub struct Proxy {
@@ -145,24 +145,26 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     });
 }
 
-/// Starts a TCP relay that forwards requests to `port`, but drops the response to the first write. Returns the relay's
-/// port.
-fn start_response_dropping_relay(port: u16) -> u16 {
+/// The heads of the POST requests that a relay has received, in lower case.
+type RelayedRequests = Arc<Mutex<Vec<String>>>;
+
+/// Starts a TCP relay that forwards requests to `port`, but drops the responses to the first `lost_count` POST
+/// requests, as a node that crashes would. Returns the relay's port.
+fn start_response_dropping_relay(port: u16, lost_count: usize) -> (u16, RelayedRequests) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let relay = listener.local_addr().unwrap().port();
+    let (relay, requests) = (listener.local_addr().unwrap().port(), RelayedRequests::default());
+    let shared = Arc::clone(&requests);
     std::thread::spawn(move || {
-        let has_dropped = Arc::new(AtomicBool::new(false));
         for client in listener.incoming() {
-            let has_dropped = Arc::clone(&has_dropped);
-            std::thread::spawn(move || relay_request(client.unwrap(), port, &has_dropped));
+            let requests = Arc::clone(&shared);
+            std::thread::spawn(move || relay_request(client.unwrap(), port, lost_count, &requests));
         }
     });
-    relay
+    (relay, requests)
 }
 
-/// Relays one request from `client` to the node at `port`, and relays the response back, except for the response to the
-/// first write. Returns `None` if the client sent no request or the response was dropped.
-fn relay_request(mut client: TcpStream, port: u16, has_dropped: &AtomicBool) -> Option<()> {
+/// Relays one request from `client` to the node at `port`, and relays the response back unless it is to be lost.
+fn relay_request(mut client: TcpStream, port: u16, lost_count: usize, requests: &RelayedRequests) -> Option<()> {
     let mut reader = BufReader::new(client.try_clone().unwrap());
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|length| *length > 0)?;
@@ -182,21 +184,179 @@ fn relay_request(mut client: TcpStream, port: u16, has_dropped: &AtomicBool) -> 
         .unwrap();
     let mut response = Vec::new();
     node.read_to_end(&mut response).unwrap();
-    let should_drop = line.contains("/db/execute") && !has_dropped.swap(true, Ordering::SeqCst);
-    (!should_drop).then(|| client.write_all(&response).unwrap())
+    if line.starts_with("POST") {
+        let mut requests = requests.lock().unwrap();
+        requests.push(headers.to_lowercase());
+        if requests.len() <= lost_count {
+            return None;
+        }
+    }
+    client.write_all(&response).ok()
+}
+
+const PIPELINE_INSERT: &str = r#"{"requests":[{"type":"execute","stmt":{"sql":"INSERT INTO t VALUES(7)"}}]}"#;
+
+#[test]
+fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t (n)");
+    for (line, body, result) in [
+        (
+            "POST /db/execute",
+            "[\"INSERT INTO t VALUES(7)\"]",
+            "\"rows_affected\":1",
+        ),
+        ("POST /v2/pipeline", PIPELINE_INSERT, "\"affected_row_count\":1"),
+    ] {
+        let (relay, requests) = start_response_dropping_relay(node.port, 3);
+        let proxy = Proxy::start(relay, "127.0.0.1:0");
+        let (status, response) = send_request(&proxy.address, line, body);
+        assert!(status == 200 && response.contains(result), "{status} {response}");
+        let requests = requests.lock().unwrap();
+        let attempts = requests.iter().map(|head| {
+            let mut lines = head.lines();
+            lines
+                .find_map(|line| line.strip_prefix("x-quorlite-attempt: "))
+                .unwrap()
+        });
+        assert_eq!(attempts.collect::<Vec<_>>(), ["first", "resend", "resolve", "resolve"]);
+    }
+    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n2\n");
 }
 
 #[test]
-fn a_write_whose_response_is_lost_runs_once() {
+fn a_read_that_may_crash_nodes_is_resent_once() {
+    let node = Node::start();
+    let (relay, requests) = start_response_dropping_relay(node.port, usize::MAX);
+    let proxy = Proxy::start(relay, "127.0.0.1:0");
+    assert_eq!(send_request(&proxy.address, "POST /db/query", "[\"SELECT 1\"]").0, 502);
+    assert_eq!(requests.lock().unwrap().len(), 2);
+}
+
+#[test]
+fn a_disconnect_from_the_proxy_cancels_the_write() {
     let node = Node::start();
     node.execute("CREATE TABLE t (n)");
-    let proxy = Proxy::start(start_response_dropping_relay(node.port), "127.0.0.1:0");
-    let (status, response) = send_request(&proxy.address, "POST /db/execute", "[\"INSERT INTO t VALUES(7)\"]");
-    assert!(
-        status == 200 && response.contains("\"rows_affected\":1"),
-        "{status} {response}"
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let body =
+        "[\"INSERT INTO t WITH RECURSIVE c(n) AS (VALUES(1) UNION ALL SELECT n FROM c) SELECT count(*) FROM c\"]";
+    let mut stream = TcpStream::connect(&proxy.address).unwrap();
+    let length = body.len();
+    let head = format!("POST /db/execute?db_timeout=1h HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}");
+    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();
+    wait_until("the endless write", || {
+        http_get(node.port, "/quorlite/queries").is_some_and(|response| response.contains("RECURSIVE"))
+    });
+    drop(stream);
+    // This write cannot run until the endless write has been canceled.
+    let (status, response) = send_request(&proxy.address, "POST /db/execute", "[\"INSERT INTO t VALUES(1)\"]");
+    assert!(status == 200 && !response.contains("error"), "{status} {response}");
+}
+
+/// Opens a response stream. HTTP/1.0 avoids the chunked encoding.
+fn open_stream(address: &str, target: &str, accept: &str) -> BufReader<TcpStream> {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n");
+    stream.write_all(request.as_bytes()).unwrap();
+    BufReader::new(stream)
+}
+
+/// Returns everything up to and including the first line that contains `text`.
+fn read_until(stream: &mut impl BufRead, text: &str) -> String {
+    let mut received = String::new();
+    while !received.contains(text) {
+        assert!(stream.read_line(&mut received).unwrap() > 0, "no {text} in {received}");
+    }
+    received
+}
+
+#[test]
+fn change_feeds_and_live_queries_continue_on_another_node() {
+    let mut nodes = Node::start_cluster();
+    nodes[0].execute("CREATE TABLE t (n)");
+    let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
+    let insert = |value: &str| {
+        let body = format!("[\"INSERT INTO t VALUES('{value}')\"]");
+        let (status, response) = send_request(&proxy.address, "POST /db/execute", &body);
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    };
+    let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", "text/event-stream");
+    read_until(&mut live, "columns");
+    let mut feeds = ["text/event-stream", "application/jsonl"].map(|accept| {
+        let mut feed = open_stream(&proxy.address, "/db/changes", accept);
+        assert!(read_until(&mut feed, "\r\n\r\n").contains(" 200 "));
+        feed
+    });
+    insert("before");
+    for stream in feeds.iter_mut().chain([&mut live]) {
+        read_until(stream, "before");
+    }
+    drop(nodes.remove(0));
+    insert("during");
+    insert("after");
+    for feed in &mut feeds {
+        let received = read_until(feed, "after");
+        let counts = ["before", "during"].map(|value| received.matches(value).count());
+        assert_eq!(counts, [0, 1], "{received}");
+    }
+    read_until(&mut live, "after");
+}
+
+#[test]
+fn websockets_are_passed_through() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let mut stream = BufReader::new(TcpStream::connect(&proxy.address).unwrap());
+    stream.get_ref().set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let handshake = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\
+         Sec-WebSocket-Protocol: hrana2\r\n\r\n";
+    stream.get_mut().write_all(handshake.as_bytes()).unwrap();
+    let head = read_until(&mut stream, "\r\n\r\n");
+    assert!(head.starts_with("HTTP/1.1 101") && head.contains("hrana2"), "{head}");
+    // A final text frame, masked with zeros.
+    let hello = br#"{"type":"hello"}"#;
+    let frame = [&[0x81, 0x80 | hello.len() as u8, 0, 0, 0, 0][..], hello].concat();
+    stream.get_mut().write_all(&frame).unwrap();
+    let mut response = Vec::new();
+    stream.read_until(b'}', &mut response).unwrap();
+    assert!(String::from_utf8_lossy(&response).contains("hello_ok"));
+    // The client's connection ends with the node's.
+    drop(node);
+    stream.read_to_end(&mut response).unwrap();
+}
+
+#[test]
+fn sessions_dry_runs_and_migrations_work_through_the_proxy() {
+    let node = Node::start();
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let run = |args: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let output = command.args(args).args(["-H", &proxy.address]).output().unwrap();
+        assert!(output.status.success(), "{args:?}: {output:?}");
+    };
+    let directory = node.path("migrations");
+    std::fs::create_dir(&directory).unwrap();
+    node.write_file("migrations/001_create.sql", "CREATE TABLE t (n);");
+    run(&["migrate", "--dry-run", &directory]);
+    assert_eq!(
+        node.execute("SELECT count(*) AS n FROM sqlite_schema WHERE name='t'"),
+        "n\n0\n"
     );
-    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n1\n");
+    run(&["migrate", &directory]);
+    let (status, response) = send_request(
+        &proxy.address,
+        "POST /db/execute?dry_run",
+        "[\"INSERT INTO t VALUES(0)\"]",
+    );
+    assert!(status == 200 && response.contains("\"rows_affected\":1"), "{response}");
+    run(&[
+        "-e",
+        "BEGIN; INSERT INTO t VALUES(1); SAVEPOINT s; INSERT INTO t VALUES(2); SELECT * FROM t; ROLLBACK TO s; COMMIT; \
+         INSERT INTO t VALUES(last_insert_rowid());",
+    ]);
+    assert_eq!(node.execute("SELECT n FROM t"), "n\n1\n2\n");
 }
 
 #[test]

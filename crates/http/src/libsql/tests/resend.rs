@@ -1,0 +1,176 @@
+//! Sends the same request several times with one idempotency key, as `quorlite proxy` does. A `first` attempt that
+//! arrives after a `resend` plays a frozen node that wakes up.
+
+use hyper::Method;
+use serde_json::{Value, json};
+
+use super::{batch_step, execute_sql, make_transaction_batch, post_pipeline};
+use crate::tests::TestServer;
+
+async fn start_server() -> TestServer {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    server
+}
+
+/// Returns the values in the table, separated by commas.
+async fn read_values(server: &TestServer) -> Value {
+    let result = execute_sql(server, "SELECT coalesce(group_concat(a), '') FROM t", json!([])).await;
+    result["rows"][0][0]["value"].clone()
+}
+
+/// Sends one attempt of a request. Returns the status and the first line of the body.
+async fn send_attempt(server: &TestServer, path: &str, key: &str, attempt: &str, body: &Value) -> (u16, Value) {
+    let headers = [("x-quorlite-proxy-key", key), ("x-quorlite-attempt", attempt)];
+    let response = server.send(Method::POST, path, &headers, &body.to_string()).await;
+    let first_line = response.body.lines().next().unwrap();
+    (response.status, serde_json::from_str(first_line).unwrap())
+}
+
+async fn send_pipeline(server: &TestServer, key: &str, attempt: &str, body: &Value) -> (u16, Value) {
+    send_attempt(server, "/v2/pipeline", key, attempt, body).await
+}
+
+fn execute(sql: &str) -> Value {
+    json!({ "type": "execute", "stmt": { "sql": sql } })
+}
+
+fn result_types(response: &Value) -> Vec<&str> {
+    let results = response["results"].as_array().unwrap();
+    results.iter().map(|result| result["type"].as_str().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn every_attempt_returns_the_same_results_and_writes_once() {
+    let server = start_server().await;
+    let insert = "INSERT INTO t VALUES(1)";
+    let pipeline = json!({ "requests": [
+        execute("INSERT INTO t VALUES(1) RETURNING rowid, random()"),
+        execute("INSERT INTO missing VALUES(0)"),
+        { "type": "sequence", "sql": "INSERT INTO t VALUES(1); SELECT 1; INSERT INTO t VALUES(1)" },
+        make_transaction_batch(insert, &[insert, insert], insert)[0],
+    ]});
+    let batch = json!({ "batch": { "steps": [batch_step(insert, Value::Null), batch_step(insert, Value::Null)] } });
+    let requests = [
+        ("/v2/pipeline", pipeline, 7),
+        ("/v3/cursor", batch.clone(), 2),
+        ("/v1/batch", batch, 2),
+        ("/v1/execute", json!({ "stmt": { "sql": insert } }), 1),
+        ("/", json!({ "statements": [insert, insert] }), 2),
+    ];
+    for (path, body, rows) in requests {
+        let first = send_attempt(&server, path, path, "first", &body).await;
+        assert_eq!(first.0, 200, "{path}: {}", first.1);
+        for attempt in ["resend", "resend", "first"] {
+            assert_eq!(send_attempt(&server, path, path, attempt, &body).await, first, "{path}");
+        }
+        assert_eq!(read_values(&server).await, vec!["1"; rows].join(","), "{path}");
+        execute_sql(&server, "DELETE FROM t", json!([])).await;
+    }
+}
+
+#[tokio::test]
+async fn a_clients_own_key_works_and_cannot_be_reused() {
+    let server = start_server().await;
+    for (value, status) in [(1, 200), (1, 200), (2, 422)] {
+        let body = json!({ "requests": [execute(&format!("INSERT INTO t VALUES({value})"))] }).to_string();
+        let headers = [("idempotency-key", "order-17")];
+        let response = server.send(Method::POST, "/v2/pipeline", &headers, &body).await;
+        assert_eq!(response.status, status, "{}", response.body);
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_transaction_within_one_request_commits_once() {
+    let server = start_server().await;
+    let script = "BEGIN IMMEDIATE; INSERT INTO t VALUES(1); COMMIT; INSERT INTO t VALUES(2)";
+    let body = json!({ "requests": [{ "type": "sequence", "sql": script }, { "type": "close" }] });
+    for attempt in ["first", "resend", "resend"] {
+        let (status, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!((status, result_types(&response)), (200, vec!["ok", "ok"]), "{response}");
+    }
+    assert_eq!(read_values(&server).await, "1,2");
+    assert_eq!(send_pipeline(&server, "b", "resend", &body).await.0, 200);
+    assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 422);
+    assert_eq!(read_values(&server).await, "1,2,1,2");
+}
+
+#[tokio::test]
+async fn a_late_attempt_cannot_apply_a_write_that_the_client_saw_skipped() {
+    let server = start_server().await;
+    let steps = [
+        batch_step("SELECT * FROM later", Value::Null),
+        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 0 })),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
+    let results = &response["results"][0]["response"]["result"]["step_results"];
+    assert_eq!(*results, json!([null, null]), "{response}");
+    execute_sql(&server, "CREATE TABLE later(a)", json!([])).await;
+    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 422);
+    assert_eq!(read_values(&server).await, "");
+    // In the opposite order, the resend must not report that the write was skipped.
+    assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 200);
+    execute_sql(&server, "DROP TABLE later", json!([])).await;
+    let (status, response) = send_pipeline(&server, "b", "resend", &body).await;
+    assert_eq!((status, &response["code"]), (422, &json!("TRANSACTION_UNKNOWN")));
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_repeated_statement_aborts_an_open_transaction() {
+    let server = start_server().await;
+    let baton = post_pipeline(&server, &Value::Null, json!([execute("BEGIN")])).await["baton"].clone();
+    let body = json!({ "baton": baton, "requests": [execute("INSERT INTO t VALUES(1)")] });
+    assert_eq!(
+        result_types(&send_pipeline(&server, "a", "first", &body).await.1),
+        ["ok"]
+    );
+    let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
+    assert_eq!(response["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
+    let committed = post_pipeline(&server, &response["baton"], json!([execute("COMMIT")])).await;
+    assert_eq!(committed["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
+    assert_eq!(read_values(&server).await, "");
+}
+
+#[tokio::test]
+async fn a_resent_commit_reports_its_true_outcome() {
+    let server = start_server().await;
+    let baton = post_pipeline(&server, &Value::Null, json!([execute("BEGIN")])).await["baton"].clone();
+    let requests = ["INSERT INTO t VALUES(1)", "INSERT INTO t VALUES(2)", "COMMIT"].map(execute);
+    let body = json!({ "baton": baton, "requests": requests });
+    assert_eq!(
+        result_types(&send_pipeline(&server, "a", "first", &body).await.1),
+        ["ok"; 3]
+    );
+    let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
+    assert_eq!(result_types(&response), ["error", "error", "ok"]);
+    assert_eq!(response["results"][1]["error"]["code"], "RESPONSE_TOO_LARGE");
+    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 422);
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn resolving_a_request_executes_nothing() {
+    let server = start_server().await;
+    let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
+    let first = send_pipeline(&server, "applied", "first", &body).await;
+    assert_eq!(send_pipeline(&server, "applied", "resolve", &body).await, first);
+    let (status, response) = send_pipeline(&server, "lost", "resolve", &body).await;
+    assert_eq!((status, &response["code"]), (422, &json!("SQLITE_INTERRUPT")));
+    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
+    let query = json!({ "requests": [execute("SELECT 1")] });
+    assert_eq!(send_pipeline(&server, "read", "resolve", &query).await.0, 422);
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_temporary_failure_stops_the_whole_request() {
+    let server = TestServer::without_leader().await;
+    for sql in ["SELECT 1", "INSERT INTO t VALUES(1)"] {
+        let body = json!({ "requests": [execute(sql), { "type": "close" }] });
+        let (status, response) = send_attempt(&server, "/v2/pipeline?timeout=100ms", "a", "first", &body).await;
+        assert_eq!((status, &response["code"]), (503, &json!("SQLITE_BUSY")), "{sql}");
+    }
+}
