@@ -119,9 +119,9 @@ impl NodePool {
         (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)
     }
 
-    /// Fetches the cluster membership from the current node, and updates the pool. Returns `false` if the node gave no
-    /// usable response within `timeout`.
-    pub async fn discover(&self, timeout: Duration) -> bool {
+    /// Fetches the cluster membership from the current node, and updates the pool. Returns the members, or `None` if
+    /// the node gave no usable response within `timeout`.
+    pub async fn discover(&self, timeout: Duration) -> Option<Vec<Member>> {
         // The node must stop waiting for unreachable members well before this request times out.
         let path = format!("nodes?ver=2&nonvoters&timeout={}ms", timeout.as_millis() / 3);
         let request = self.request(Method::GET, &self.url(&self.current_host(), &path));
@@ -135,7 +135,7 @@ impl NodePool {
                 _ => Some(Vec::new()),
             }
         };
-        fetch.await.map(|members| self.set_members(&members)).is_some()
+        fetch.await.inspect(|members| self.set_members(members))
     }
 
     /// Replaces the discovered nodes with the voters in `members`.
@@ -179,7 +179,12 @@ impl NodePool {
         loop {
             self.check_all_nodes().await;
             let is_discovery_due = last_discovery.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL);
-            if is_discovery_due && self.discover(HEALTH_CHECK_TIMEOUT).await {
+            if is_discovery_due && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await {
+                let scheme = format!("{}://", self.settings.endpoints.scheme.name());
+                let urls = members.iter().map(|member| &member.api_addr);
+                for url in urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme)) {
+                    log(&format!("ignoring {url} because only {scheme} URLs are used"));
+                }
                 last_discovery = Some(Instant::now());
                 let has_index = self.recent_log_index().is_some();
                 if had_index && !has_index {
