@@ -290,7 +290,13 @@ impl InteractiveTransaction {
                 self.acquire_write_lock(deadline).await?;
                 _running = self.begin_request();
             }
-            let executed = self.run_all(statements, kind, deadline).await;
+            let executed = if self.mode == TransactionMode::Read {
+                self.run_all(statements, kind, deadline).await
+            } else {
+                let (write, node) = (self.node.make_active_write(statements.iter()), self.node.clone());
+                let listed = node.list_write(write, self.run_all(statements, kind, deadline)).await;
+                listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)))
+            };
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;
             }

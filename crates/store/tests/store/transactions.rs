@@ -9,7 +9,7 @@ use command::request::{
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
 
-use crate::support::{Cluster, TIMEOUT, execute_ok, query};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
 
 /// Returns an idempotency key for a COMMIT.
 pub fn make_commit_key(name: &str) -> IdempotencyKey {
@@ -175,4 +175,31 @@ async fn active_holder_of_the_write_lock_commits() {
     let (committed, _) = tokio::join!(holding, execute_ok(&leader, &["UPDATE stock SET n = n + 1"]));
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
     assert_eq!(read_stock(&leader).await, ["13"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled() {
+    let cluster = Cluster::form_with(&["a"], |config| config.transactions.write_lock_hold_max = 100 * TIMEOUT).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
+    let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
+    let endless = "INSERT INTO stock(n) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+    let find_write = async |is_running| {
+        let find = || leader.active_writes().into_iter().find(|write| write.is_running == is_running);
+        wait_for("a listed write", find).await
+    };
+    let cancel_both = async {
+        let running = find_write(true).await;
+        assert_eq!(running.sql, endless);
+        let cancel = async { assert!(leader.cancel_write(find_write(false).await.id)) };
+        let (waiting, ()) = tokio::join!(execute(&leader, &["INSERT INTO stock VALUES(1, 1)"]), cancel);
+        assert!(matches!(waiting, Err(Error::WriteCanceled)), "{waiting:?}");
+        assert!(leader.cancel_write(running.id));
+    };
+    let run = transaction.run(vec![Statement::new(endless)], RequestKind::Request, TIMEOUT);
+    let (result, ()) = tokio::join!(run, cancel_both);
+    assert!(matches!(result, Err(Error::TransactionAborted(_))), "{result:?}");
+    execute_ok(&leader, &["INSERT INTO stock VALUES(1, 2)"]).await;
+    assert_eq!(read_stock(&leader).await, ["2"]);
+    assert!(leader.active_writes().is_empty());
 }

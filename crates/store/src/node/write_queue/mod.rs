@@ -22,6 +22,7 @@
 //!   the entries that it followed on the leader.
 //! * Clients take turns, so one client's backlog delays another client by at most one write.
 
+mod active;
 mod batch;
 pub(super) mod proposer;
 
@@ -43,6 +44,8 @@ use crate::error::Error;
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::node::{Inner, Node};
 use crate::raft::proposal::{ProposalBudget, ProposalPermit, command_size};
+
+pub use active::ActiveWrite;
 
 /// How often a request that is past its timeout checks whether its statements are still running.
 const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -66,21 +69,6 @@ impl Default for WriteOptions {
             client: None,
         }
     }
-}
-
-/// A write that is waiting or executing on the leader, and can still be canceled.
-#[derive(Clone, Debug)]
-pub struct ActiveWrite {
-    /// The ID for [`Node::cancel_write`].
-    pub id: u64,
-    /// The SQL of all statements, joined with semicolons.
-    pub sql: String,
-    /// The client's address; `None` for a forwarded or internal write.
-    pub client: Option<SocketAddr>,
-    /// Time since the write entered the queue.
-    pub age: Duration,
-    /// False while the write is waiting for other writes.
-    pub is_running: bool,
 }
 
 /// A request's result, and its command, so that the caller can send the command to another node.
@@ -107,6 +95,8 @@ struct QueueState {
     /// The client that was served last.
     last_client_id: u64,
     running: Option<RunningRequest>,
+    /// Writes that can be listed and canceled although they are not in the queue yet, by ID.
+    unqueued: BTreeMap<u64, active::UnqueuedWrite>,
 }
 
 /// Identifies a request. Tickets are ordered by client and then by arrival.
@@ -289,41 +279,6 @@ impl Node {
         self.inner.write_queue.next_id()
     }
 
-    /// Returns the writes that are waiting or executing on this node.
-    pub fn active_writes(&self) -> Vec<ActiveWrite> {
-        let state = self.inner.write_queue.state.lock();
-        let active = state.requests.iter().filter(|(_, request)| request.is_cancelable());
-        let describe = |(ticket, request): (&Ticket, &Request)| {
-            let texts: Vec<&str> = request.command.statements().map(|text| text.sql.as_str()).collect();
-            let sql = match &request.command.action {
-                Some(CommandAction::Load(_)) => "(load)".to_owned(),
-                _ if texts.is_empty() => return None,
-                _ => texts.join("; "),
-            };
-            Some(ActiveWrite {
-                id: ticket.id,
-                sql,
-                client: request.options.client,
-                age: request.submitted_at.elapsed(),
-                is_running: request.phase == Phase::Running,
-            })
-        };
-        active.filter_map(describe).collect()
-    }
-
-    /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Returns false if the write is not one of
-    /// [`Self::active_writes`], e.g. because it has already been proposed.
-    pub fn cancel_write(&self, id: u64) -> bool {
-        let mut state = self.inner.write_queue.state.lock();
-        let mut requests = state.requests.iter();
-        let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
-        let ticket = found.map(|(ticket, _)| *ticket);
-        ticket.is_some_and(|ticket| {
-            state.complete(ticket, Err(Error::WriteCanceled));
-            true
-        })
-    }
-
     /// Submits a write or COMMIT, and waits until it is applied. The write first waits for the write lock to be
     /// released, unless the caller holds the lock through `lock_guard`.
     pub(super) async fn submit_write(
@@ -341,10 +296,16 @@ impl Node {
         let _permit = match write_lock.try_acquire_permit() {
             None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
                 // Boxed so that it does not enlarge the future of every write.
-                let Some(permit) = Box::pin(write_lock.acquire_permit(deadline)).await else {
-                    return (Err(LOCK_TIMEOUT_ERROR), Arc::new(command));
+                let waiting = ActiveWrite {
+                    client: options.client,
+                    is_running: false,
+                    ..self.make_active_write(command.statements())
                 };
-                Some(permit)
+                let acquired = self.list_write(waiting, write_lock.acquire_permit(deadline));
+                match Box::pin(acquired).await.and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR)) {
+                    Ok(permit) => Some(permit),
+                    Err(error) => return (Err(error), Arc::new(command)),
+                }
             }
             permit => permit,
         };

@@ -1,0 +1,137 @@
+//! Lists and cancels the writes that have not been proposed yet.
+//!
+//! Most of these writes are in the write queue. Two kinds are not: an ordinary write that waits for the write lock, and
+//! a statement of an interactive transaction, which runs in a fork while the transaction may hold that lock.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use command::entry::CommandAction;
+use command::request::Statement;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::node::write_queue::{Phase, Request, Ticket, WriteQueue};
+
+/// Maximum length of [`ActiveWrite::sql`], in bytes.
+const SQL_BYTES_MAX: usize = 4096;
+
+/// A write that is waiting or executing on this node, and can still be canceled.
+#[derive(Clone, Debug)]
+pub struct ActiveWrite {
+    /// The ID for [`Node::cancel_write`].
+    pub id: u64,
+    /// The SQL of all statements, joined with semicolons and truncated to 4 KiB.
+    pub sql: String,
+    /// The client's address; `None` for a forwarded or internal write, or for a statement of a transaction.
+    pub client: Option<SocketAddr>,
+    /// How long the write has been listed.
+    pub age: Duration,
+    /// False while the write is waiting for other writes.
+    pub is_running: bool,
+}
+
+/// A listed write that is not in the queue.
+pub(super) struct UnqueuedWrite {
+    write: ActiveWrite,
+    listed_at: Instant,
+    /// Dropping the sender cancels the write.
+    _cancel: oneshot::Sender<()>,
+}
+
+/// Removes the [`UnqueuedWrite`] with this ID when dropped.
+struct UnlistOnDrop<'q>(&'q WriteQueue, u64);
+
+impl Drop for UnlistOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().unqueued.remove(&self.1);
+    }
+}
+
+impl Node {
+    /// Returns the writes that are waiting or executing on this node.
+    pub fn active_writes(&self) -> Vec<ActiveWrite> {
+        let state = self.inner.write_queue.state.lock();
+        let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
+        let describe = |(ticket, request): (&Ticket, &Request)| {
+            let sql = match &request.command.action {
+                Some(CommandAction::Load(_)) => "(load)".to_owned(),
+                _ => join_sql(request.command.statements()),
+            };
+            (!sql.is_empty()).then(|| ActiveWrite {
+                id: ticket.id,
+                sql,
+                client: request.options.client,
+                age: request.submitted_at.elapsed(),
+                is_running: request.phase == Phase::Running,
+            })
+        };
+        let unqueued = state.unqueued.values().map(|unqueued| ActiveWrite {
+            age: unqueued.listed_at.elapsed(),
+            ..unqueued.write.clone()
+        });
+        queued.filter_map(describe).chain(unqueued).collect()
+    }
+
+    /// Cancels a write, which then fails with [`Error::WriteCanceled`], or aborts its transaction. Returns false if the
+    /// write is not one of [`Self::active_writes`], e.g. because it has already been proposed.
+    pub fn cancel_write(&self, id: u64) -> bool {
+        let mut state = self.inner.write_queue.state.lock();
+        let mut requests = state.requests.iter();
+        let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
+        let Some(ticket) = found.map(|(ticket, _)| *ticket) else {
+            return state.unqueued.remove(&id).is_some();
+        };
+        state.complete(ticket, Err(Error::WriteCanceled));
+        true
+    }
+
+    /// Returns a running write with a new ID, for [`Self::list_write`].
+    pub(in crate::node) fn make_active_write<'s>(&self, statements: impl Iterator<Item = &'s Statement>) -> ActiveWrite {
+        ActiveWrite {
+            id: self.next_query_id(),
+            sql: join_sql(statements),
+            client: None,
+            age: Duration::ZERO,
+            is_running: true,
+        }
+    }
+
+    /// Lists `write` until `work` completes. If the write is canceled, drops `work` or its result and fails.
+    pub(in crate::node) async fn list_write<T>(
+        &self,
+        write: ActiveWrite,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Error> {
+        let (queue, id, (cancel, canceled)) = (&*self.inner.write_queue, write.id, oneshot::channel());
+        let unqueued = UnqueuedWrite {
+            write,
+            listed_at: Instant::now(),
+            _cancel: cancel,
+        };
+        queue.state.lock().unqueued.insert(id, unqueued);
+        let _unlist = UnlistOnDrop(queue, id);
+        let output = tokio::select! {
+            biased;
+            _ = canceled => None,
+            output = work => Some(output),
+        };
+        let is_listed = queue.state.lock().unqueued.remove(&id).is_some();
+        output.filter(|_| is_listed).ok_or(Error::WriteCanceled)
+    }
+}
+
+/// Returns the text for [`ActiveWrite::sql`].
+fn join_sql<'s>(statements: impl Iterator<Item = &'s Statement>) -> String {
+    let mut joined = String::new();
+    for Statement { sql, .. } in statements {
+        let separator = if joined.is_empty() { "" } else { "; " };
+        let Some(room) = SQL_BYTES_MAX.checked_sub(joined.len() + separator.len()) else {
+            break;
+        };
+        joined.extend([separator, &sql[..sql.floor_char_boundary(room)]]);
+    }
+    joined
+}
