@@ -408,7 +408,7 @@ async fn retry_while_discarded(
         let retries = match error.kind() {
             FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
             FailureKind::WriteTimeout if timeout_retries < TIMEOUT_RETRIES_MAX => &mut timeout_retries,
-            // An operator has canceled the request, or it has already crashed two processes, or no retries are left.
+            // The request was canceled, is too large, has already crashed two processes, or has no retries left.
             _ => return to_failure(&error, NOT_APPENDED),
         };
         record_retry(service, &error);
@@ -487,7 +487,7 @@ async fn propose_batch(
             reply = Err(cause.clone());
         }
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
-            && error.is_discarded_write()
+            && (error.is_discarded_write() || error.kind() == FailureKind::TooLarge)
         {
             let error = error.clone();
             abort_cause = unknown_outcome_error.as_ref().map(|_| error.clone());
