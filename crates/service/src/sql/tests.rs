@@ -19,7 +19,7 @@ async fn aborted_write_is_not_reported_as_applied_after_its_reply_is_evicted() {
     };
     let caller = Caller::internal(TEST_TIMEOUT);
     assert_eq!(single.service.resolve_write(&caller, make_key(1, 1)).await, Ok(None));
-    let others = (1..=1024).map(|sequence| single.node.resolve_key(make_key(2, sequence), TEST_TIMEOUT));
+    let others = (1..=1024).map(|sequence| single.service.resolve_write(&caller, make_key(2, sequence)));
     try_join_all(others).await.unwrap();
     let resolved = single.service.resolve_write(&caller, make_key(1, 1)).await;
     assert_eq!(resolved.map_err(|error| error.kind()), Err(FailureKind::Unknown));

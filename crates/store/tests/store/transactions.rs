@@ -183,9 +183,15 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
     let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
-    let endless = "INSERT INTO stock(n) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+    let endless =
+        "INSERT INTO stock(n) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
     let find_write = async |is_running| {
-        let find = || leader.active_writes().into_iter().find(|write| write.is_running == is_running);
+        let find = || {
+            leader
+                .active_writes()
+                .into_iter()
+                .find(|write| write.is_running == is_running)
+        };
         wait_for("a listed write", find).await
     };
     let cancel_both = async {

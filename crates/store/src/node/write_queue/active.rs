@@ -89,7 +89,10 @@ impl Node {
     }
 
     /// Returns a running write with a new ID, for [`Self::list_write`].
-    pub(in crate::node) fn make_active_write<'s>(&self, statements: impl Iterator<Item = &'s Statement>) -> ActiveWrite {
+    pub(in crate::node) fn make_active_write<'s>(
+        &self,
+        statements: impl Iterator<Item = &'s Statement>,
+    ) -> ActiveWrite {
         ActiveWrite {
             id: self.next_query_id(),
             sql: join_sql(statements),

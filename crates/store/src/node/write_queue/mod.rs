@@ -302,7 +302,10 @@ impl Node {
                     ..self.make_active_write(command.statements())
                 };
                 let acquired = self.list_write(waiting, write_lock.acquire_permit(deadline));
-                match Box::pin(acquired).await.and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR)) {
+                match Box::pin(acquired)
+                    .await
+                    .and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR))
+                {
                     Ok(permit) => Some(permit),
                     Err(error) => return (Err(error), Arc::new(command)),
                 }
