@@ -164,8 +164,7 @@ impl Forwarder {
         retry: &Retry,
     ) -> Result<Response<NodeBody>, TransportError> {
         let (headers, body) = request.start_attempt(retry);
-        let target = request.head.uri.path_and_query().map_or("/", |target| target.as_str());
-        let url = self.nodes.url(host, target.strip_prefix('/').unwrap_or(target));
+        let url = self.nodes.url(host, &request.target());
         let sending = self.nodes.anonymous_request(request.head.method.clone(), &url);
         let (mut head, body) = Response::from(sending.headers(headers).body(body).send().await?).into_parts();
         let is_upgrade = head.status == StatusCode::SWITCHING_PROTOCOLS;

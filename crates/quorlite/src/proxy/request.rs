@@ -137,6 +137,20 @@ impl PendingRequest {
         (headers, reqwest::Body::wrap(StreamBody::new(frames)))
     }
 
+    /// Returns the path, without its leading slash, and the query string to send to a node. The `redirect` parameter is
+    /// removed, because a redirect to the leader would make the client bypass the proxy.
+    pub fn target(&self) -> String {
+        let path = self.head.uri.path();
+        let path = path.strip_prefix('/').unwrap_or(path);
+        let Some(query) = self.head.uri.query() else {
+            return path.to_owned();
+        };
+        let parameters = query
+            .split('&')
+            .filter(|pair| pair.split('=').next() != Some("redirect"));
+        format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
+    }
+
     /// Returns whether an error response means that another node should be tried. Other endpoints, such as `/status`,
     /// describe one specific node, so their responses are returned unchanged.
     pub fn accesses_database(&self) -> bool {

@@ -278,7 +278,8 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
     let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
     let insert = |value: &str| {
         let body = format!("[\"INSERT INTO t VALUES('{value}')\"]");
-        let (status, response) = send_request(&proxy.address, "POST /db/execute", &body);
+        // A follower must not redirect the client to the leader.
+        let (status, response) = send_request(&proxy.address, "POST /db/execute?redirect", &body);
         assert!(status == 200 && !response.contains("error"), "{status} {response}");
     };
     let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", "text/event-stream");
