@@ -38,6 +38,8 @@ class Connection:
 
     def __init__(self, args, env):
         self.errors = tempfile.TemporaryFile("w+")
+        # Whether a statement of `transaction` has failed, which leaves the transaction open.
+        self.needs_rollback = False
         self.program = subprocess.Popen([str(word) for word in args], env=env, text=True, stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=self.errors)
 
@@ -84,8 +86,10 @@ class Connection:
     def transaction(self, *statements):
         """Runs statements in a transaction, and commits it."""
         self.send(begin=True)
+        self.needs_rollback = True
         for statement in statements:
             self.run(*statement)
+        self.needs_rollback = False
         self.send(commit=True)
 
     def count(self, table, where="1"):

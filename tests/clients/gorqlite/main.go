@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"cmp"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -151,7 +152,40 @@ func failover(three []string) {
 	check(!strings.Contains(leader, three[0]), "leader %s is gone", leader)
 }
 
+// serveCommands runs the statements of failover.py through the proxy at url. A query must return one integer.
+func serveCommands(url string) {
+	address := strings.TrimPrefix(url, "http://")
+	conn := must(gorqlite.Open("http://" + user() + address + "/?disableClusterDiscovery=true&timeout=60"))
+	for commands := json.NewDecoder(os.Stdin); ; {
+		var command struct{ Run string }
+		if commands.Decode(&command) != nil {
+			return
+		}
+		var err error
+		rows := [][]map[string]string{}
+		if strings.HasPrefix(command.Run, "SELECT") {
+			var found gorqlite.QueryResult
+			for found, err = conn.QueryOne(command.Run); err == nil && found.Next(); {
+				var value int64
+				err = found.Scan(&value)
+				rows = append(rows, []map[string]string{{"integer": fmt.Sprint(value)}})
+			}
+		} else {
+			_, err = conn.WriteOne(command.Run)
+		}
+		response := map[string]any{"rows": rows}
+		if err != nil {
+			response = map[string]any{"error": err.Error()}
+		}
+		fmt.Println(string(must(json.Marshal(response))))
+	}
+}
+
 func main() {
+	if len(os.Args) == 3 {
+		serveCommands(os.Args[2])
+		return
+	}
 	three := strings.Split(os.Getenv("QUORLITE_THREE"), ",")
 	for _, address := range []string{os.Getenv("QUORLITE_ONE"), three[1]} {
 		url := base + address + "/?level=weak&timeout=20"

@@ -38,6 +38,12 @@ def libsql(url, token):
     return DatabaseApi(libsql.connect(url, auth_token=token))
 
 
+def libsql_autocommit(url, token):
+    import libsql
+
+    return DatabaseApi(libsql.connect(url, auth_token=token, isolation_level=None))
+
+
 def turso_serverless(url, token):
     import turso_serverless
 

@@ -174,8 +174,33 @@ async fn failover(hosts: &[&str]) -> Outcome {
     Ok(())
 }
 
+/// Runs the statements of failover.py through the proxy at `url`, and exits at the first error. A statement must contain
+/// no quotes, and a query must return one integer.
+async fn serve_commands(url: &str) -> Outcome {
+    let mut builder = RqliteClientBuilder::new().known_host(url.trim_start_matches("http://"));
+    if let Some((name, password)) = std::env::var("QUORLITE_USER").ok().as_deref().and_then(|user| user.split_once(':')) {
+        builder = builder.auth(name, password);
+    }
+    let client = builder.build()?;
+    for line in stdin().lines() {
+        let line = line?;
+        let sql = line.split('"').nth(3).ok_or("expected a statement")?;
+        if sql.starts_with("SELECT") {
+            let value: i64 = client.fetch(sql).await?[0].get_by_index(0)?;
+            println!(r#"{{"rows": [[{{"integer": "{value}"}}]]}}"#);
+        } else {
+            client.exec(sql).await?;
+            println!(r#"{{"rows": []}}"#);
+        }
+    }
+    Ok(())
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Outcome {
+    if let Some(url) = std::env::args().nth(2) {
+        return serve_commands(&url).await;
+    }
     let single_node = std::env::var("QUORLITE_ONE")?;
     let three = std::env::var("QUORLITE_THREE")?;
     let three: Vec<&str> = three.split(',').collect();
