@@ -13,6 +13,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
+use chrono::{SecondsFormat, Utc};
 use serde::Serialize;
 use tracing::warn;
 
@@ -22,14 +23,6 @@ mod tests;
 /// Maximum number of failed logins that are logged per second, so that a brute-force attack cannot fill the disk.
 /// Further failures are only counted, and the next logged failure reports the count.
 const FAILED_LOGINS_PER_SECOND_MAX: u64 = 10;
-
-const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
-
-/// Days in the 400-year cycle of the Gregorian calendar.
-const DAYS_PER_400_YEARS: u64 = 146_097;
-
-/// Days from 0000-03-01 to 1970-01-01.
-const DAYS_BEFORE_EPOCH: u64 = 719_468;
 
 /// An open audit log. Each record is appended with a single write.
 #[derive(Debug)]
@@ -105,14 +98,8 @@ impl AuditLog {
         outcome: &str,
         suppressed_failures: u64,
     ) {
-        let second = now_s();
-        let (hour, minute) = (second / 3600 % 24, second / 60 % 60);
         let record = AuditRecord {
-            time: format!(
-                "{}T{hour:02}:{minute:02}:{:02}Z",
-                format_date(second / SECONDS_PER_DAY),
-                second % 60
-            ),
+            time: Utc::now().to_rfc3339_opts(SecondsFormat::Secs, true),
             user,
             client,
             action,
@@ -137,44 +124,6 @@ fn now_s() -> u64 {
     since.unwrap_or_default().as_secs()
 }
 
-/// Returns the current date in UTC, as days since the Unix epoch.
-pub(crate) fn today() -> u64 {
-    now_s() / SECONDS_PER_DAY
-}
-
 fn is_zero(count: &u64) -> bool {
     *count == 0
-}
-
-/// Parses `YYYY-MM-DD` into days since the Unix epoch. Returns `None` if the date is invalid.
-///
-/// Source: Howard Hinnant, "chrono-compatible low-level date algorithms".
-pub(crate) fn parse_date(date: &str) -> Option<u64> {
-    let mut parts = date.split('-').map(|part| part.parse::<u64>().ok());
-    let (year, month, day) = (parts.next()??, parts.next()??, parts.next()??);
-    if date.len() != 10 || year < 1970 || !(1..=12).contains(&month) {
-        return None;
-    }
-    // Start years in March, so that a leap day is the last day of its year.
-    let (year, month) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
-    };
-    let day_of_year = (153 * month + 2) / 5 + day.checked_sub(1)?;
-    let found = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - DAYS_BEFORE_EPOCH;
-    // The round trip rejects dates such as February 30, which overflow into the next month.
-    (format_date(found) == date).then_some(found)
-}
-
-/// Formats days since the Unix epoch as `YYYY-MM-DD`.
-pub(crate) fn format_date(day: u64) -> String {
-    let since = day + DAYS_BEFORE_EPOCH;
-    let (era, day_of_era) = (since / DAYS_PER_400_YEARS, since % DAYS_PER_400_YEARS);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let (month, next) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    format!("{:04}-{month:02}-{day:02}", era * 400 + year_of_era + next)
 }

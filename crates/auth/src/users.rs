@@ -21,6 +21,7 @@ use std::fmt::Write;
 use std::hint::black_box;
 use std::sync::{Arc, OnceLock};
 
+use chrono::{NaiveDate, Utc};
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
@@ -30,7 +31,6 @@ use ring::rand::{SecureRandom, SystemRandom};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::audit::{parse_date, today};
 use crate::{Credentials, Permissions};
 
 #[cfg(test)]
@@ -49,10 +49,6 @@ const KNOWN_FIELDS: [&str; 7] = [
     "perms",
     "tables",
 ];
-
-/// An unknown field is treated as a typo if its Jaro-Winkler similarity to a known field is at least this high. Likely
-/// mistakes such as "expiration" score 0.84 or more, and annotations such as "usage" score 0.75 or less.
-const TYPO_SIMILARITY_MIN: f64 = 0.8;
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -114,8 +110,8 @@ impl PartialEq for StoredPassword {
 
 struct Token {
     grant: Grant,
-    /// The last day on which the token is valid, in days since the Unix epoch, or `None` if the token never expires.
-    last_day: Option<u64>,
+    /// The last day on which the token is valid, in UTC, or `None` if the token never expires.
+    last_day: Option<NaiveDate>,
 }
 
 /// The result of the fast credential check, [`Users::look_up`].
@@ -172,7 +168,7 @@ impl Users {
     pub fn look_up(&self, credentials: &Credentials) -> CredentialLookup {
         if !credentials.token.is_empty() {
             return match self.tokens.get(&hash_token(&credentials.token)) {
-                Some(token) if token.last_day.is_none_or(|last| today() <= last) => {
+                Some(token) if token.last_day.is_none_or(|last| Utc::now().date_naive() <= last) => {
                     CredentialLookup::Valid(token.grant.clone())
                 }
                 Some(_) | None => CredentialLookup::Invalid,
@@ -261,7 +257,7 @@ impl Users {
                 ));
             }
             let last_day = entry.expires.map(|date| {
-                parse_date(&date)
+                date.parse().ok().filter(|day: &NaiveDate| day.to_string() == date)
                     .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
             });
             let last_day = last_day.transpose()?;
@@ -356,11 +352,7 @@ impl Entry {
     /// Rejects unknown fields that look like typos.
     fn reject_mistyped_fields(&self) -> Result<(), String> {
         for field in self.others.keys() {
-            let scores = KNOWN_FIELDS.map(|known| (strsim::jaro_winkler(&field.to_lowercase(), known), known));
-            let (similarity, known) = scores
-                .into_iter()
-                .fold((0.0, ""), |best, one| if one.0 > best.0 { one } else { best });
-            if similarity >= TYPO_SIMILARITY_MIN {
+            if let Some(known) = common::closest_match(field, KNOWN_FIELDS) {
                 return Err(format!(
                     "user \"{}\" has unknown field \"{field}\"; did you mean \"{known}\"?",
                     self.name()

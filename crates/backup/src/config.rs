@@ -6,23 +6,19 @@
 //!  credentials from a file or the environment ──► BucketAccess
 //! ```
 //!
-//! Like rqlite, the server accepts unknown fields. A typo such as `keepDay` would then go unnoticed, so the parser
-//! tracks which fields it has read and warns about the rest. `quorlited backup check` treats these warnings as errors.
+//! Server startup only warns about unknown fields. `quorlited backup check` treats these warnings as errors.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use common::config_file::{self, ConfigObject, ConfigResult};
 use futures_util::StreamExt;
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
-use serde_json::{Map, Value, json};
-use service::duration;
+use serde_json::{Value, json};
 use tracing::warn;
 
 use crate::archive::recovery::{ClusterSelector, Recovery};
@@ -195,7 +191,8 @@ fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> Co
         path if path.is_empty() => Vec::new(),
         path => EncryptionKey::read_all(&path)?,
     };
-    Destination::new(kind, &fields.object("sub")?, keys, timeout)
+    let sub = fields.object("sub")?.ok_or("`sub` must be an object: {…}")?;
+    Destination::new(kind, &sub, keys, timeout)
 }
 
 /// Tests an `-auto-backup` or `-auto-restore` file and returns a one-line summary (`quorlited backup check FILE`). If
@@ -261,16 +258,14 @@ fn with_logged_warnings<T>(
 ) -> impl FnOnce(&ConfigObject) -> ConfigResult<T> {
     move |fields| {
         let value = parse(fields)?;
-        for warning in fields.warnings() {
-            warn!(file = %path.display(), warning, "possible mistake in configuration file");
-        }
+        fields.log_warnings(&path.display().to_string());
         Ok(value)
     }
 }
 
 fn read_config_file<T>(path: &Path, parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(format!("read {}", path.display())))?;
-    let value = ConfigObject::parse(&configfile::expand(&text)).and_then(|fields| parse(&fields));
+    let value = ConfigObject::parse(&config_file::expand(&text)).and_then(|fields| parse(&fields));
     value.map_err(|reason| Error::Config {
         path: path.to_owned(),
         reason,
@@ -288,199 +283,6 @@ fn parse_storage_type(fields: &ConfigObject) -> ConfigResult<String> {
         "s3" | "gcs" | "azure" | "file" => Ok(kind),
         _ => Err("`type` must be \"s3\", \"gcs\", \"azure\" or \"file\"".to_owned()),
     }
-}
-
-/// Minimum similarity, from 0 to 1, for suggesting a known field name in place of an unknown name.
-const SUGGESTION_SIMILARITY_MIN: f64 = 0.55;
-
-/// The shortest duration that is accepted without a warning. For a shorter duration, the user probably omitted the
-/// unit, in which case the number is interpreted as nanoseconds.
-const PLAUSIBLE_DURATION_MIN: Duration = Duration::from_millis(1);
-
-/// A JSON object in a configuration file. Unknown fields are ignored, but [`Self::warnings`] reports them.
-///
-/// We do not derive `Deserialize`, because serde's errors quote the offending value, which may be a secret. This type's
-/// errors describe the expected value instead.
-pub(crate) struct ConfigObject {
-    fields: Map<String, Value>,
-    /// The prefix for this object's field names, e.g. `sub.`. Empty at the top level.
-    path: String,
-    state: Rc<RefCell<ParseState>>,
-}
-
-/// State that all objects of one file share during parsing.
-#[derive(Default)]
-struct ParseState {
-    /// The full paths of all fields that the parser has looked up.
-    known_fields: BTreeSet<String>,
-    /// Warnings about suspicious values.
-    warnings: Vec<String>,
-}
-
-/// A result whose error is a message for the user.
-pub(crate) type ConfigResult<T> = Result<T, String>;
-
-impl ConfigObject {
-    /// Parses the text of a configuration file.
-    pub fn parse(text: &str) -> ConfigResult<Self> {
-        match serde_json::from_str(text) {
-            Ok(Value::Object(fields)) => Ok(Self {
-                fields,
-                path: String::new(),
-                state: Rc::default(),
-            }),
-            Ok(_) => Err("expected a single JSON object".to_owned()),
-            Err(error) => Err(format!(
-                "invalid JSON at line {}, column {}",
-                error.line(),
-                error.column()
-            )),
-        }
-    }
-
-    /// Returns a warning for each unknown field or suspicious value. Call this method only after reading all known
-    /// fields, because any field that has not been read counts as unknown.
-    pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.state.borrow().warnings.clone();
-        self.report_unknown_fields(&mut warnings);
-        warnings
-    }
-
-    fn report_unknown_fields(&self, warnings: &mut Vec<String>) {
-        for (name, value) in &self.fields {
-            let path = format!("{}{name}", self.path);
-            if !self.state.borrow().known_fields.contains(&path) {
-                warnings.push(match self.suggest_field(name) {
-                    Some(suggestion) => format!("unknown field `{path}`; did you mean `{suggestion}`?"),
-                    None => format!("unknown field `{path}`"),
-                });
-            } else if let Value::Object(fields) = value {
-                self.nested_object(name, fields).report_unknown_fields(warnings);
-            }
-        }
-    }
-
-    /// Returns the known field name that is most similar to `name` and is not already present in this object.
-    fn suggest_field(&self, name: &str) -> Option<String> {
-        let normalize = |name: &str| name.replace(['_', '-'], "").to_lowercase();
-        let state = self.state.borrow();
-        let known = state
-            .known_fields
-            .iter()
-            .filter_map(|path| path.strip_prefix(&self.path));
-        let missing = known.filter(|known| !known.contains('.') && !self.fields.contains_key(*known));
-        let scored = missing.map(|known| {
-            (
-                strsim::normalized_damerau_levenshtein(&normalize(name), &normalize(known)),
-                known,
-            )
-        });
-        let best = scored.max_by(|(one, _), (other, _)| one.total_cmp(other));
-        best.filter(|(similarity, _)| *similarity >= SUGGESTION_SIMILARITY_MIN)
-            .map(|(_, known)| known.to_owned())
-    }
-
-    pub fn has_field(&self, name: &str) -> bool {
-        self.fields.contains_key(name)
-    }
-
-    /// Looks up a field and records its name as known, so that [`Self::warnings`] does not report it.
-    fn look_up_field(&self, name: &str) -> Option<&Value> {
-        self.state
-            .borrow_mut()
-            .known_fields
-            .insert(format!("{}{name}", self.path));
-        self.fields.get(name)
-    }
-
-    fn nested_object(&self, name: &str, fields: &Map<String, Value>) -> Self {
-        Self {
-            fields: fields.clone(),
-            path: format!("{}{name}.", self.path),
-            state: Rc::clone(&self.state),
-        }
-    }
-
-    /// Reads the required field `name`, which must be a JSON object.
-    pub fn object(&self, name: &str) -> ConfigResult<Self> {
-        match self.look_up_field(name) {
-            Some(Value::Object(fields)) => Ok(self.nested_object(name, fields)),
-            _ => Err(format!("`{name}` must be an object: {{…}}")),
-        }
-    }
-
-    /// Reads an optional string, which defaults to empty. Whitespace is trimmed, because a Kubernetes Secret created
-    /// with `echo` ends in a newline.
-    pub fn string(&self, name: &str) -> ConfigResult<String> {
-        match self.look_up_field(name) {
-            None | Some(Value::Null) => Ok(String::new()),
-            Some(Value::String(text)) if text.trim().contains(char::is_control) => {
-                Err(format!("`{name}` contains a line break or another control character"))
-            }
-            Some(Value::String(text)) => Ok(text.trim().to_owned()),
-            Some(_) => Err(format!("`{name}` must be a string")),
-        }
-    }
-
-    /// Reads a required, non-empty string.
-    pub fn required_string(&self, name: &str) -> ConfigResult<String> {
-        let text = self.string(name)?;
-        match text.is_empty() {
-            true => Err(format!("`{name}` is missing or empty")),
-            false => Ok(text),
-        }
-    }
-
-    /// Reads an optional boolean, which defaults to false.
-    pub fn flag(&self, name: &str) -> ConfigResult<bool> {
-        match self.look_up_field(name) {
-            None | Some(Value::Null) => Ok(false),
-            Some(Value::Bool(flag)) => Ok(*flag),
-            Some(_) => Err(format!("`{name}` must be true or false")),
-        }
-    }
-
-    /// Reads an optional non-negative integer.
-    pub fn count(&self, name: &str) -> ConfigResult<Option<u64>> {
-        match self.look_up_field(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(value) => match value.as_u64() {
-                Some(count) => Ok(Some(count)),
-                None => Err(format!("`{name}` must be a non-negative integer")),
-            },
-        }
-    }
-
-    /// Reads an optional positive duration, given as a Go duration string or a number of nanoseconds.
-    pub fn duration(&self, name: &str) -> ConfigResult<Option<Duration>> {
-        let ns = match self.look_up_field(name) {
-            None | Some(Value::Null) => return Ok(None),
-            Some(Value::String(text)) if is_unitless(text) => {
-                return Err(format!(
-                    "`{name}` has no unit: write \"{text}s\" for seconds, \"{text}m\" for minutes"
-                ));
-            }
-            Some(Value::String(text)) => duration::parse_ns(text),
-            Some(value) => value.as_i64(),
-        };
-        let Some(ns @ 1..) = ns else {
-            return Err(format!("`{name}` must be a duration greater than 0, such as \"10m\""));
-        };
-        let duration = duration::from_ns(ns);
-        if duration < PLAUSIBLE_DURATION_MIN {
-            let mut state = self.state.borrow_mut();
-            state.warnings.push(format!(
-                "`{name}` has no unit, so it means {ns} nanoseconds; write \"{ns}s\" for seconds, \"{ns}m\" for \
-                 minutes"
-            ));
-        }
-        Ok(Some(duration))
-    }
-}
-
-/// Returns whether `text` is a nonzero number without a unit.
-fn is_unitless(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && text.contains(|c| matches!(c, '1'..='9'))
 }
 
 /// A credential provider for Google Cloud Storage.

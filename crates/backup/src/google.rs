@@ -9,6 +9,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use common::Backoff;
+use common::config_file::{ConfigObject, ConfigResult};
 use bytes::Bytes;
 use chrono::DateTime;
 use futures_util::{StreamExt, stream};
@@ -16,7 +18,7 @@ use object_store::gcp::GoogleCloudStorageBuilder;
 use reqwest::{Method, RequestBuilder, Response, StatusCode, redirect};
 use serde_json::{Value, json};
 
-use crate::config::{self, BucketAccess, ConfigObject, ConfigResult, GoogleCredentials};
+use crate::config::{self, BucketAccess, GoogleCredentials};
 use crate::storage::{
     BackupMetadata, CONNECT_TIMEOUT, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, PART_BYTES_MIN,
     REQUEST_RETRIES_MAX, REVISION_METADATA_KEY, invalid_config_message, with_default_scheme,
@@ -268,7 +270,7 @@ impl GoogleBucket {
         url: &str,
         customize: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, StorageError> {
-        let mut retries = 0;
+        let (mut retries, mut backoff) = (0, Backoff::new(INITIAL_RETRY_DELAY, Duration::MAX));
         loop {
             let credential = self.access.current().get_credential().await;
             let credential = credential.map_err(StorageError::from)?;
@@ -296,7 +298,7 @@ impl GoogleBucket {
             if retries == REQUEST_RETRIES_MAX || !is_transient {
                 return Err(error);
             }
-            tokio::time::sleep(INITIAL_RETRY_DELAY * 2_u32.pow(retries as u32)).await;
+            tokio::time::sleep(backoff.next_delay()).await;
             retries += 1;
         }
     }

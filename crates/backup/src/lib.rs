@@ -27,6 +27,7 @@ mod uploader;
 use std::io;
 use std::path::PathBuf;
 
+use common::root_cause;
 use serde_json::Value;
 
 pub use crate::config::{AutoBackup, AutoRestore, check};
@@ -205,13 +206,4 @@ fn status_hint(status: u16) -> &'static str {
 fn xml_element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     Some(rest.split_once(&format!("</{name}>"))?.0.trim()).filter(|text| !text.is_empty())
-}
-
-/// Returns the last error in the source chain, formatted on one line.
-pub(crate) fn root_cause(error: &dyn std::error::Error) -> String {
-    let mut cause = error;
-    while let Some(next) = cause.source() {
-        cause = next;
-    }
-    cause.to_string().lines().collect::<Vec<_>>().join(" ")
 }

@@ -20,13 +20,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use common::{Backoff, duration};
 use bytes::Bytes;
 use command::entry::{LoadChunk, LoadFormat, SettingsChange};
 use command::request::ReadLevel;
 use flate2::read::MultiGzDecoder;
 use futures_util::StreamExt;
 use service::counters::{add, increment};
-use service::{Service, duration, is_database};
+use service::{Service, is_database};
 use store::Node;
 use store::error::WriteOutcome;
 use store::node::ReadRequest;
@@ -153,13 +154,15 @@ impl Restore {
         let copies = &service.counters().copies;
         let is_backup = !matches!(self.initial, InitialDatabase::Empty);
         let (mut was_follower, mut delay, mut last_logged) = (false, POLL_INTERVAL, String::new());
+        let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
+        let mut backoff = initial_backoff;
         loop {
             tokio::time::sleep(delay).await;
             if !node.is_ready() {
                 continue;
             }
             if !node.is_active_leader() {
-                delay = POLL_INTERVAL;
+                (delay, backoff) = (POLL_INTERVAL, initial_backoff);
                 if !was_follower && is_backup {
                     increment(&copies.num_auto_restores_skipped);
                     info!(
@@ -187,7 +190,7 @@ impl Restore {
             if is_backup {
                 increment(&copies.num_auto_restores_failed);
             }
-            delay = (delay * 2).min(BACKOFF_MAX);
+            delay = backoff.next_delay();
             let message = error.to_string();
             if last_logged != message {
                 warn!(
@@ -449,7 +452,7 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
 
 /// Proposes one chunk of the backup as a log entry. Retries with backoff while this node is the leader.
 async fn append_chunk(node: &Node, chunk: LoadChunk) -> Result<(), AttemptError> {
-    let mut delay = POLL_INTERVAL;
+    let mut backoff = Backoff::new(POLL_INTERVAL, BACKOFF_MAX);
     loop {
         let error = match node.append_chunk(chunk.clone(), LOG_ENTRY_TIMEOUT).await {
             Ok(reply) => match reply.error {
@@ -462,10 +465,10 @@ async fn append_chunk(node: &Node, chunk: LoadChunk) -> Result<(), AttemptError>
         if !node.is_active_leader() || error.outcome() == WriteOutcome::Rejected {
             return Err(error.into());
         }
+        let delay = backoff.next_delay();
         if delay == POLL_INTERVAL {
             warn!(%error, offset = chunk.offset, "could not append backup chunk; retrying");
         }
         tokio::time::sleep(delay).await;
-        delay = (delay * 2).min(BACKOFF_MAX);
     }
 }

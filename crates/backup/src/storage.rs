@@ -17,6 +17,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use common::config_file::{ConfigObject, ConfigResult};
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
 use futures_util::{Stream, StreamExt, stream};
@@ -35,7 +36,7 @@ use store::node::backup::Revision;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 
-use crate::config::{self, AwsProfile, BucketAccess, ConfigObject, ConfigResult};
+use crate::config::{self, AwsProfile, BucketAccess};
 use crate::encryption::{self, EncryptionKey};
 use crate::google::GoogleBucket;
 use crate::uploader::ClockSource;

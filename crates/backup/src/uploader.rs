@@ -11,13 +11,14 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
+use common::duration;
 use chrono::{DateTime, NaiveDateTime, Utc};
 use futures_util::{StreamExt, stream};
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
 use service::operation::{BackupFormat, BackupRequest};
 use service::read::BodyStream;
 use service::transfer::BackupStream;
-use service::{ResponseBody, Service, TruncatedBody, duration};
+use service::{ResponseBody, Service, TruncatedBody};
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::{Instant as TokioInstant, MissedTickBehavior};

@@ -1,15 +1,15 @@
 //! Parses `-cdc-config`, which is `stdout`, a URL, or the path of a JSON file.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use http::duration;
+use common::Backoff;
+use common::config_file::{ConfigObject, ConfigResult, read_file};
+use outbound::TlsSettings;
 use regex::Regex;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{Certificate, Client, Identity, Url};
-use serde::Deserialize;
-use serde_json::Value;
+use reqwest::redirect::Policy;
+use reqwest::{Client, Url};
+use serde_json::{Value, json};
 
 use crate::Error;
 
@@ -49,12 +49,8 @@ pub struct Config {
     pub watermark_interval: Duration,
     /// Maximum number of delivery attempts before a document is dropped, or `None` for no limit.
     pub attempts_max: Option<u64>,
-    /// Whether the retry delay doubles with each retry.
-    pub has_exponential_backoff: bool,
-    /// The delay before each retry. With exponential backoff, the first retry waits twice this long.
-    pub backoff_min: Duration,
-    /// The maximum retry delay with exponential backoff.
-    pub backoff_max: Duration,
+    /// The delays between delivery attempts.
+    pub backoff: Backoff,
 }
 
 /// Where the JSON documents with row changes are delivered.
@@ -88,35 +84,6 @@ impl CdcEndpoint {
     }
 }
 
-/// The JSON configuration file. Durations are nanoseconds or strings such as `250ms`.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ConfigFile {
-    endpoint: String,
-    service_id: String,
-    row_ids_only: bool,
-    table_filter: Option<String>,
-    tls: Option<TlsSection>,
-    max_batch_size: i64,
-    max_batch_delay: Value,
-    high_watermark_interval: Value,
-    transmit_timeout: Value,
-    transmit_max_retries: Option<i64>,
-    transmit_retry_policy: Value,
-    transmit_min_backoff: Value,
-    transmit_max_backoff: Value,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct TlsSection {
-    ca_cert_file: PathBuf,
-    cert_file: PathBuf,
-    key_file: PathBuf,
-    insecure_skip_verify: bool,
-    server_name: String,
-}
-
 impl Config {
     /// Loads the configuration from the value of `-cdc-config`.
     ///
@@ -124,143 +91,78 @@ impl Config {
     ///
     /// The error identifies the invalid file or field.
     pub fn read(flag: &str) -> Result<Self, Error> {
-        let file = if flag == STDOUT_ENDPOINT || flag.starts_with("http://") || flag.starts_with("https://") {
-            ConfigFile {
-                endpoint: flag.to_owned(),
-                ..ConfigFile::default()
-            }
+        let text = if flag == STDOUT_ENDPOINT || flag.starts_with("http://") || flag.starts_with("https://") {
+            json!({"endpoint": flag}).to_string()
         } else {
-            let text = fs::read(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?;
-            serde_json::from_slice(&text).map_err(|error| Error(format!("{flag}: {error}")))?
+            fs::read_to_string(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?
         };
-        Self::from_file(file)
+        let fields = ConfigObject::parse(&text).map_err(|reason| Error(format!("{flag}: {reason}")))?;
+        let config = Self::from_fields(&fields).map_err(Error)?;
+        fields.log_warnings("-cdc-config");
+        Ok(config)
     }
 
-    fn from_file(file: ConfigFile) -> Result<Self, Error> {
-        let timeout = parse_duration("transmit_timeout", &file.transmit_timeout, DEFAULT_TRANSMIT_TIMEOUT)?;
-        let table_filter = file.table_filter.filter(|pattern| !pattern.is_empty());
-        let table_filter = table_filter.map(|pattern| {
-            Regex::new(&pattern)
-                .map_err(|_| Error(format!("table_filter {pattern:?} is not a valid regular expression")))
+    /// As in rqlite, a number or duration that is zero or negative selects the default.
+    fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
+        let positive = |name| {
+            let number = fields.field(name, "an integer", Value::as_i64)?;
+            ConfigResult::Ok(number.filter(|number| *number > 0).map(i64::unsigned_abs))
+        };
+        let table_filter = fields.raw_string("table_filter")?.map(|pattern| {
+            Regex::new(&pattern).map_err(|_| format!("table_filter {pattern:?} is not a valid regular expression"))
         });
+        let watermark_interval = fields.duration_or("high_watermark_interval", DEFAULT_WATERMARK_INTERVAL)?;
         Ok(Self {
-            endpoint: build_endpoint(&file.endpoint, file.tls.unwrap_or_default(), timeout)?,
-            service_id: file.service_id,
-            row_ids_only: file.row_ids_only,
+            endpoint: build_endpoint(fields)?,
+            service_id: fields.raw_string("service_id")?.unwrap_or_default(),
+            row_ids_only: fields.flag("row_ids_only")?,
             table_filter: table_filter.transpose()?,
-            batch_groups_max: match usize::try_from(file.max_batch_size) {
-                Ok(0) | Err(_) => DEFAULT_BATCH_GROUPS_MAX,
-                Ok(size) => size,
-            },
-            batch_delay_max: parse_duration("max_batch_delay", &file.max_batch_delay, DEFAULT_BATCH_DELAY_MAX)?,
-            attempts_max: file
-                .transmit_max_retries
-                .and_then(|attempts| u64::try_from(attempts).ok())
-                .filter(|attempts| *attempts > 0),
-            has_exponential_backoff: match &file.transmit_retry_policy {
-                Value::Null | Value::Number(_) => file.transmit_retry_policy == 1,
-                Value::String(name) if name == "LinearRetryPolicy" => false,
-                Value::String(name) if name == "ExponentialRetryPolicy" => true,
-                other => {
-                    return Err(Error(format!(
-                        "unknown transmit_retry_policy {other}; use 0 or \"LinearRetryPolicy\", or 1 or \
-                         \"ExponentialRetryPolicy\""
-                    )));
-                }
-            },
-            watermark_interval: parse_duration(
-                "high_watermark_interval",
-                &file.high_watermark_interval,
-                DEFAULT_WATERMARK_INTERVAL,
-            )?
-            .max(WATERMARK_INTERVAL_MIN),
-            backoff_min: parse_duration("transmit_min_backoff", &file.transmit_min_backoff, DEFAULT_BACKOFF_MIN)?,
-            backoff_max: parse_duration("transmit_max_backoff", &file.transmit_max_backoff, DEFAULT_BACKOFF_MAX)?,
+            batch_groups_max: positive("max_batch_size")?.map_or(DEFAULT_BATCH_GROUPS_MAX, |size| size as usize),
+            batch_delay_max: fields.duration_or("max_batch_delay", DEFAULT_BATCH_DELAY_MAX)?,
+            watermark_interval: watermark_interval.max(WATERMARK_INTERVAL_MIN),
+            attempts_max: positive("transmit_max_retries")?,
+            backoff: parse_backoff(fields)?,
         })
     }
 }
 
-/// Parses a duration field. Returns `default` if it is missing, zero or negative.
-fn parse_duration(name: &str, value: &Value, default: Duration) -> Result<Duration, Error> {
-    let ns = match value {
-        Value::Null => Some(0),
-        Value::Number(number) => number.as_i64(),
-        Value::String(text) => duration::parse_ns(text),
-        _ => None,
-    };
-    let ns = ns.ok_or_else(|| {
-        Error(format!(
-            "{name} {value} is not a valid duration; use a number of nanoseconds or a string such as \"250ms\""
-        ))
+/// Reads the retry policy. As in rqlite, the linear policy uses a constant delay, and the exponential policy starts at
+/// twice the minimum delay.
+fn parse_backoff(fields: &ConfigObject) -> ConfigResult<Backoff> {
+    let min = fields.duration_or("transmit_min_backoff", DEFAULT_BACKOFF_MIN)?;
+    let max = fields.duration_or("transmit_max_backoff", DEFAULT_BACKOFF_MAX)?;
+    let expected = "0 or \"LinearRetryPolicy\", or 1 or \"ExponentialRetryPolicy\"";
+    let is_exponential = fields.field("transmit_retry_policy", expected, |policy| match policy.as_str() {
+        Some("LinearRetryPolicy") => Some(false),
+        Some("ExponentialRetryPolicy") => Some(true),
+        _ => policy.as_i64().map(|number| number == 1),
     })?;
-    Ok(match u64::try_from(ns) {
-        Ok(0) | Err(_) => default,
-        Ok(ns) => Duration::from_nanos(ns),
+    Ok(match is_exponential {
+        Some(true) => Backoff::new(min * 2, max),
+        Some(false) | None => Backoff::new(min, min),
     })
 }
 
-/// A DNS resolver that ignores the requested name and resolves the configured host instead. This lets the URL carry the
-/// TLS server name while the client connects to the real host.
-struct FixedHostResolver(String);
-
-impl Resolve for FixedHostResolver {
-    fn resolve(&self, _: Name) -> Resolving {
-        let host = self.0.clone();
-        Box::pin(async move {
-            let found: Vec<_> = tokio::net::lookup_host((host, 0)).await?.collect();
-            Ok(Box::new(found.into_iter()) as Addrs)
-        })
-    }
-}
-
-#[expect(
-    deprecated,
-    reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
-)]
-fn build_endpoint(text: &str, tls: TlsSection, timeout: Duration) -> Result<CdcEndpoint, Error> {
+fn build_endpoint(fields: &ConfigObject) -> ConfigResult<CdcEndpoint> {
+    let text = fields.string("endpoint")?;
+    let timeout = fields.duration_or("transmit_timeout", DEFAULT_TRANSMIT_TIMEOUT)?;
+    let tls = fields.object("tls")?.unwrap_or_default();
     if text.eq_ignore_ascii_case(STDOUT_ENDPOINT) {
         return Ok(CdcEndpoint::Stdout);
     }
-    let invalid = || {
-        Error(format!(
-            "endpoint {text:?} is neither stdout nor an http:// or https:// URL"
-        ))
-    };
-    let url = Url::parse(text).ok();
+    let url = Url::parse(&text).ok();
     let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-    let mut url = url.ok_or_else(invalid)?;
-    // Use `ring` as the TLS crypto provider, because it builds without CMake. An error only means that a provider is
-    // already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut builder = Client::builder()
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .timeout(timeout)
-        .tls_danger_accept_invalid_certs(tls.insecure_skip_verify);
-    if url.scheme() == "http" {
-        // Plain HTTP needs no CA certificates, so avoid loading the system's certificates, which takes milliseconds.
-        builder = builder.tls_certs_only([]);
-    } else if !tls.ca_cert_file.as_os_str().is_empty() {
-        let pem = read_file(&tls.ca_cert_file)?;
-        let unusable = |error| Error(format!("{}: {error}", tls.ca_cert_file.display()));
-        builder = builder.tls_certs_only(Certificate::from_pem_bundle(&pem).map_err(unusable)?);
-    }
-    if !tls.cert_file.as_os_str().is_empty() {
-        let pem = [read_file(&tls.cert_file)?, b"\n".to_vec(), read_file(&tls.key_file)?].concat();
-        let unusable = |error| Error(format!("{}: {error}", tls.cert_file.display()));
-        builder = builder.identity(Identity::from_pem(&pem).map_err(unusable)?);
-    }
-    if !tls.server_name.is_empty() {
-        let host = url.host_str().ok_or_else(invalid)?.to_owned();
-        url.set_host(Some(&tls.server_name)).map_err(|_| invalid())?;
-        builder = builder.dns_resolver(FixedHostResolver(host));
-    }
-    let client = builder
-        .build()
-        .map_err(|error| Error(format!("could not configure TLS: {error}")))?;
+    let url = url.ok_or_else(|| format!("endpoint {text:?} is neither stdout nor an http:// or https:// URL"))?;
+    let read_pem = |name| tls.raw_string(name)?.as_deref().map(read_file).transpose();
+    let tls = TlsSettings {
+        server_name: tls.raw_string("server_name")?,
+        authorities: read_pem("ca_cert_file")?.into_iter().collect(),
+        certificate: read_pem("cert_file")?,
+        key: read_pem("key_file")?,
+        is_insecure: tls.flag("insecure_skip_verify")?,
+    };
+    let (builder, url) = tls.configure_client(url)?;
+    let client = builder.redirect(Policy::none()).timeout(timeout).build();
+    let client = client.map_err(|error| format!("could not configure TLS: {error}"))?;
     Ok(CdcEndpoint::Webhook { client, url })
-}
-
-fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
-    fs::read(path).map_err(|error| Error(format!("could not read {}: {error}", path.display())))
 }

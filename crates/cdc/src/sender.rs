@@ -252,7 +252,7 @@ impl CdcSender {
     /// Sends a document, and retries failed attempts according to the configured retry policy.
     async fn deliver(&self, document: Vec<u8>, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
         let cdc = self.service.cdc();
-        let (mut attempts, mut delay) = (0, self.config.backoff_min);
+        let (mut attempts, mut backoff) = (0, self.config.backoff);
         loop {
             attempts += 1;
             let sent = self.send_once(&document).await;
@@ -277,10 +277,7 @@ impl CdcSender {
                 cdc.dropped_failed_to_send.fetch_add(1, Relaxed);
                 return DeliveryOutcome::Dropped;
             }
-            if self.config.has_exponential_backoff {
-                delay = (delay * 2).min(self.config.backoff_max);
-            }
-            if !self.wait_before_retry(delay, stop).await {
+            if !self.wait_before_retry(backoff.next_delay(), stop).await {
                 return DeliveryOutcome::Interrupted;
             }
             cdc.retries.fetch_add(1, Relaxed);

@@ -16,25 +16,12 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
-use serde::Deserialize;
+use common::config_file::{ConfigObject, ConfigResult};
 use service::Service;
 use service::counters::DiscoverySource;
 
-use crate::Error;
-
 /// The default for both the `name` and `service` settings. It matches rqlite's default.
 const DEFAULT_NAME: &str = "rqlite";
-
-/// The configuration for the `dns` and `dns-srv` modes.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct DnsConfig {
-    name: Option<String>,
-    port: Option<u16>,
-    service: Option<String>,
-    /// A name server (`host:port`) to use instead of the system's resolver.
-    server: Option<String>,
-}
 
 /// Looks up nodes in DNS.
 pub(crate) struct Dns {
@@ -57,13 +44,14 @@ impl Dns {
     /// is used if `config` does not specify one. If `hosts` is not empty, it is a comma-separated list of addresses to
     /// use instead of querying DNS.
     pub(crate) fn from_address_records(
-        config: DnsConfig,
+        config: &ConfigObject,
         port: u16,
         hosts: &str,
         service: &Service,
-    ) -> Result<Self, Error> {
-        let name = name_or_default(config.name);
-        let port = config.port.unwrap_or(port);
+    ) -> ConfigResult<Self> {
+        let name = name_or_default(config, "name")?;
+        let configured_port = config.field("port", "a port number", |value| u16::try_from(value.as_u64()?).ok())?;
+        let port = configured_port.unwrap_or(port);
         service.cluster_search().set_discovery_source(DiscoverySource::Dns {
             name: name.clone(),
             port,
@@ -72,17 +60,16 @@ impl Dns {
         let query = if hosts.trim().is_empty() {
             DnsQuery::Name { name, port }
         } else if let Some(invalid) = static_addresses.iter().find(|host| !host.contains(':')) {
-            let reason = format!("RQLITE_DISCO_DNS_HOSTS must be a list of host:port, but contains \"{invalid}\"");
-            return Err(Error::Config(reason));
+            return Err(format!("RQLITE_DISCO_DNS_HOSTS must be a list of host:port, but contains \"{invalid}\""));
         } else {
             DnsQuery::Static(static_addresses)
         };
-        Self::new(query, config.server, service)
+        Self::new(query, config, service)
     }
 
     /// Creates a lookup that uses SRV records.
-    pub(crate) fn from_srv_records(config: DnsConfig, service: &Service) -> Result<Self, Error> {
-        let (name, service_name) = (name_or_default(config.name), name_or_default(config.service));
+    pub(crate) fn from_srv_records(config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
+        let (name, service_name) = (name_or_default(config, "name")?, name_or_default(config, "service")?);
         service.cluster_search().set_discovery_source(DiscoverySource::DnsSrv {
             name: name.clone(),
             service: service_name.clone(),
@@ -91,20 +78,18 @@ impl Dns {
             name,
             service: service_name,
         };
-        Self::new(query, config.server, service)
+        Self::new(query, config, service)
     }
 
-    fn new(query: DnsQuery, server: Option<String>, service: &Service) -> Result<Self, Error> {
-        let parse = |text: String| {
-            text.parse().map_err(|_| {
-                Error::Config(format!(
-                    "`server` must be the IP address and port of a name server, not \"{text}\""
-                ))
-            })
-        };
+    /// The `server` field of `config` selects a name server to use instead of the system's resolver.
+    fn new(query: DnsQuery, config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
+        let server = config.raw_string("server")?.map(|text| {
+            let invalid = |_| format!("`server` must be the IP address and port of a name server, not \"{text}\"");
+            text.parse().map_err(invalid)
+        });
         Ok(Self {
             query,
-            server: server.filter(|text| !text.is_empty()).map(parse).transpose()?,
+            server: server.transpose()?,
             service: service.clone(),
         })
     }
@@ -188,7 +173,6 @@ impl TargetSource for Dns {
     }
 }
 
-fn name_or_default(text: Option<String>) -> String {
-    text.filter(|text| !text.is_empty())
-        .unwrap_or_else(|| DEFAULT_NAME.to_owned())
+fn name_or_default(config: &ConfigObject, field: &str) -> ConfigResult<String> {
+    Ok(config.raw_string(field)?.unwrap_or_else(|| DEFAULT_NAME.to_owned()))
 }

@@ -8,7 +8,6 @@
 //! Both backends use HTTP: Consul through its KV API, and etcd through the JSON gateway in version 3.4 and later.
 
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -16,20 +15,22 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::registry::{KEY_READ_INTERVAL_MAX, KEY_WRITE_INTERVAL, LeaderRecord, Registry};
 use net::BoxFuture;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{Certificate, Client, Identity, Method, RequestBuilder, StatusCode, Url};
+use common::config_file::{ConfigObject, ConfigResult, read_file};
+use common::error_chain;
+use outbound::TlsSettings;
+use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use service::Service;
 use service::counters::DiscoverySource;
 
-use crate::{DiscoveryBackend, Error};
+use crate::DiscoveryBackend;
 
 /// The default address of the Consul agent.
 const DEFAULT_CONSUL_ADDRESS: &str = "127.0.0.1:8500";
 
-/// The etcd endpoint to use if there is no configuration.
-const DEFAULT_ETCD_ENDPOINT: &str = "localhost:2379";
+/// The etcd configuration to use if `-disco-config` is not set.
+const DEFAULT_ETCD_CONFIG: &str = r#"{"endpoints": ["localhost:2379"]}"#;
 
 /// The default request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -167,101 +168,54 @@ pub(crate) trait KeyValueStore: Send + Sync + 'static {
     fn put(&self, key: &str, value: Vec<u8>) -> impl Future<Output = io::Result<()>> + Send;
 }
 
-/// The Consul configuration file. Missing fields fall back to the `CONSUL_*` environment variables.
-// `expecting` sets the name of the struct in serde's error messages.
-#[derive(Default, Deserialize)]
-#[serde(default, expecting = "struct Config")]
-pub(crate) struct ConsulConfig {
-    address: Option<String>,
-    scheme: Option<String>,
-    datacenter: Option<String>,
-    basic_auth: Option<BasicAuth>,
-    token: Option<String>,
-    token_file: Option<String>,
-    namespace: Option<String>,
-    partition: Option<String>,
-    tls_config: Option<ConsulTlsConfig>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct BasicAuth {
-    username: String,
-    password: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, expecting = "struct TlsConfig")]
-struct ConsulTlsConfig {
-    /// The server name to verify in the certificate.
-    address: Option<String>,
-    ca_file: Option<String>,
-    ca_path: Option<String>,
-    /// The CA certificate as PEM text, which is itself Base64-encoded. `cert_pem` and `key_pem` are encoded in the same
-    /// way.
-    ca_pem: Option<String>,
-    cert_pem: Option<String>,
-    key_pem: Option<String>,
-    cert_file: Option<String>,
-    key_file: Option<String>,
-    insecure_skip_verify: bool,
-}
-
 /// A client for a Consul agent.
 pub(crate) struct Consul {
     endpoint: Endpoint,
     /// The agent's address (`host:port`), for use in messages.
     address: String,
     token: Option<String>,
-    basic_auth: Option<BasicAuth>,
+    /// The user name and password.
+    basic_auth: Option<(String, String)>,
     /// Query parameters that select the datacenter, namespace and partition.
     scope: Vec<(&'static str, String)>,
 }
 
 impl Consul {
-    /// Creates a client from `config`. `env_var` reads an environment variable.
-    pub(crate) fn new(config: ConsulConfig, env_var: fn(&str) -> String) -> Result<Self, Error> {
-        let or_env = |text: Option<String>, name: &str| non_empty(text).or_else(|| non_empty(Some(env_var(name))));
-        if config
-            .address
-            .as_ref()
-            .is_some_and(|address| address.starts_with("http"))
-        {
-            let reason = "`address` must be host:port; set the scheme with `scheme`";
-            return Err(Error::Config(reason.to_owned()));
+    /// Creates a client from `config`. Missing fields fall back to the `CONSUL_*` environment variables.
+    pub(crate) fn new(config: &ConfigObject) -> ConfigResult<Self> {
+        if config.string("address")?.starts_with("http") {
+            return Err("`address` must be host:port; set the scheme with `scheme`".to_owned());
         }
-        let address = or_env(config.address, "CONSUL_HTTP_ADDR").unwrap_or_else(|| DEFAULT_CONSUL_ADDRESS.to_owned());
+        let address = field_or_env(config, "address", "CONSUL_HTTP_ADDR")?;
+        let address = address.unwrap_or_else(|| DEFAULT_CONSUL_ADDRESS.to_owned());
         let (url_scheme, address) = match address.split_once("://") {
             Some((scheme, address)) => (Some(scheme.to_owned()), address.to_owned()),
             None => (None, address),
         };
-        let is_https = parse_bool(&env_var("CONSUL_HTTP_SSL")) == Some(true);
-        let scheme = non_empty(config.scheme)
+        let is_https = env_bool("CONSUL_HTTP_SSL") == Some(true);
+        let scheme = config.raw_string("scheme")?
             .or(url_scheme)
             .unwrap_or_else(|| if is_https { "https" } else { "http" }.to_owned());
         if !["http", "https"].contains(&scheme.as_str()) {
-            return Err(Error::Config(format!("`scheme` must be http or https, not {scheme}")));
+            return Err(format!("`scheme` must be http or https, not {scheme}"));
         }
-        let tls = load_consul_tls(config.tls_config.unwrap_or_default(), env_var)?;
-        let token = match or_env(config.token, "CONSUL_HTTP_TOKEN") {
-            Some(token) => Some(token),
-            None => match or_env(config.token_file, "CONSUL_HTTP_TOKEN_FILE") {
-                Some(path) => Some(String::from_utf8_lossy(&read_file(&path)?).trim().to_owned()),
-                None => None,
-            },
+        let tls = load_consul_tls(&config.object("tls_config")?.unwrap_or_default())?;
+        let token_file = field_or_env(config, "token_file", "CONSUL_HTTP_TOKEN_FILE")?;
+        let token = match (field_or_env(config, "token", "CONSUL_HTTP_TOKEN")?, token_file) {
+            (None, Some(path)) => Some(String::from_utf8_lossy(&read_file(&path)?).trim().to_owned()),
+            (token, _) => token,
         };
-        let basic_auth = config.basic_auth.or_else(|| {
-            let auth = env_var("CONSUL_HTTP_AUTH");
-            let (username, password) = auth.split_once(':').unwrap_or((&auth, ""));
-            (!auth.is_empty()).then(|| BasicAuth {
-                username: username.to_owned(),
-                password: password.to_owned(),
-            })
-        });
+        let basic_auth = match config.object("basic_auth")? {
+            Some(auth) => Some(read_login(&auth)?),
+            None => env_var("CONSUL_HTTP_AUTH").map(|auth| {
+                let (username, password) = auth.split_once(':').unwrap_or((&auth, ""));
+                (username.to_owned(), password.to_owned())
+            }),
+        };
         let scope = [
-            ("dc", non_empty(config.datacenter)),
-            ("ns", or_env(config.namespace, "CONSUL_NAMESPACE")),
-            ("partition", or_env(config.partition, "CONSUL_PARTITION")),
+            ("dc", config.raw_string("datacenter")?),
+            ("ns", field_or_env(config, "namespace", "CONSUL_NAMESPACE")?),
+            ("partition", field_or_env(config, "partition", "CONSUL_PARTITION")?),
         ];
         Ok(Self {
             endpoint: Endpoint::new(&format!("{scheme}://{address}"), &tls, REQUEST_TIMEOUT)?,
@@ -283,8 +237,8 @@ impl Consul {
         if let Some(token) = &self.token {
             request = request.header("x-consul-token", token);
         }
-        if let Some(auth) = &self.basic_auth {
-            request = request.basic_auth(&auth.username, Some(&auth.password));
+        if let Some((username, password)) = &self.basic_auth {
+            request = request.basic_auth(username, Some(password));
         }
         request
     }
@@ -332,90 +286,56 @@ impl KeyValueStore for Consul {
     }
 }
 
-/// Parses a boolean like Go's `strconv.ParseBool`, which Consul's own client uses for these environment variables.
-fn parse_bool(text: &str) -> Option<bool> {
-    match text {
+/// Returns the value of an environment variable, or `None` if it is unset or empty.
+fn env_var(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|text| !text.is_empty())
+}
+
+/// Parses an environment variable like Go's `strconv.ParseBool`, which Consul's own client uses.
+fn env_bool(name: &str) -> Option<bool> {
+    match env_var(name)?.as_str() {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
         _ => None,
     }
 }
 
-/// Loads the TLS settings from `config` or the environment.
-fn load_consul_tls(config: ConsulTlsConfig, env_var: fn(&str) -> String) -> Result<TlsSettings, Error> {
-    let or_env = |text: Option<String>, name: &str| non_empty(text).or_else(|| non_empty(Some(env_var(name))));
-    let pem = |text: Option<String>, path: Option<String>| match (non_empty(text), path) {
-        (Some(text), _) => {
-            let decoded = STANDARD.decode(text);
-            decoded
-                .map(Some)
-                .map_err(|_| Error::Config("the `*_pem` fields of `tls_config` must be base64-encoded".to_owned()))
+fn field_or_env(config: &ConfigObject, field: &str, variable: &str) -> ConfigResult<Option<String>> {
+    Ok(config.raw_string(field)?.or_else(|| env_var(variable)))
+}
+
+/// Reads the `username` and `password` fields, which default to empty.
+fn read_login(config: &ConfigObject) -> ConfigResult<(String, String)> {
+    let (username, password) = (config.raw_string("username")?, config.raw_string("password")?);
+    Ok((username.unwrap_or_default(), password.unwrap_or_default()))
+}
+
+/// Loads the TLS settings from Consul's `tls_config` object or the environment.
+fn load_consul_tls(config: &ConfigObject) -> ConfigResult<TlsSettings> {
+    let read_pem = |name: &str, variable: &str| {
+        let path = field_or_env(config, &format!("{name}_file"), variable)?;
+        match config.raw_string(&format!("{name}_pem"))? {
+            Some(text) => STANDARD.decode(text).map(Some).map_err(|_| format!("`{name}_pem` must be base64-encoded")),
+            None => path.as_deref().map(read_file).transpose(),
         }
-        (None, Some(path)) => read_file(&path).map(Some),
-        (None, None) => Ok(None),
     };
-    let mut authorities: Vec<Vec<u8>> = pem(config.ca_pem, or_env(config.ca_file, "CONSUL_CACERT"))?
-        .into_iter()
-        .collect();
-    if let (true, Some(dir)) = (authorities.is_empty(), or_env(config.ca_path, "CONSUL_CAPATH")) {
-        let listed = std::fs::read_dir(&dir).map_err(file_error(&dir))?;
-        for entry in listed {
-            let path = entry.map_err(file_error(&dir))?.path();
+    let mut authorities = Vec::from_iter(read_pem("ca", "CONSUL_CACERT")?);
+    if let (true, Some(dir)) = (authorities.is_empty(), field_or_env(config, "ca_path", "CONSUL_CAPATH")?) {
+        let unreadable = |error| format!("could not read {dir}: {error}");
+        for entry in std::fs::read_dir(&dir).map_err(unreadable)? {
+            let path = entry.map_err(unreadable)?.path();
             if path.is_file() {
-                authorities.push(std::fs::read(&path).map_err(file_error(&path))?);
+                authorities.push(read_file(&path.to_string_lossy())?);
             }
         }
     }
-    let certificate = pem(config.cert_pem, or_env(config.cert_file, "CONSUL_CLIENT_CERT"))?;
-    let key = pem(config.key_pem, or_env(config.key_file, "CONSUL_CLIENT_KEY"))?;
-    let identity = match (certificate, key) {
-        (Some(certificate), Some(key)) => Some([certificate, key].join(&b'\n')),
-        (None, None) => None,
-        _ => {
-            return Err(Error::Config(
-                "a client certificate and its key must be given together".to_owned(),
-            ));
-        }
-    };
     Ok(TlsSettings {
-        server_name: or_env(config.address, "CONSUL_TLS_SERVER_NAME"),
+        server_name: field_or_env(config, "address", "CONSUL_TLS_SERVER_NAME")?,
         authorities,
-        identity,
-        is_insecure: config.insecure_skip_verify || parse_bool(&env_var("CONSUL_HTTP_SSL_VERIFY")) == Some(false),
+        certificate: read_pem("cert", "CONSUL_CLIENT_CERT")?,
+        key: read_pem("key", "CONSUL_CLIENT_KEY")?,
+        is_insecure: config.flag("insecure_skip_verify")? || env_bool("CONSUL_HTTP_SSL_VERIFY") == Some(false),
     })
-}
-
-fn non_empty(text: Option<String>) -> Option<String> {
-    text.filter(|text| !text.is_empty())
-}
-
-fn read_file(path: &str) -> Result<Vec<u8>, Error> {
-    std::fs::read(path).map_err(file_error(path))
-}
-
-fn file_error(path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> Error {
-    let path = path.as_ref().to_owned();
-    move |source| Error::File { path, source }
-}
-
-/// The etcd configuration file. Fields that only etcd's Go client supports are accepted and ignored.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case", expecting = "struct Config")]
-pub(crate) struct EtcdConfig {
-    endpoints: Vec<String>,
-    username: String,
-    password: String,
-    /// The request timeout in nanoseconds, or 0 for the default.
-    dial_timeout: u64,
-    #[serde(rename = "TLS", alias = "tls")]
-    tls: Option<EtcdTlsConfig>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase", expecting = "struct TlsConfig")]
-struct EtcdTlsConfig {
-    server_name: Option<String>,
-    insecure_skip_verify: bool,
 }
 
 /// A client for an etcd cluster.
@@ -428,26 +348,22 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     /// Creates a client from `config`. Without a configuration, the client connects to a local etcd server.
-    pub(crate) fn new(config: Option<EtcdConfig>) -> Result<Self, Error> {
-        let config = config.unwrap_or_else(|| EtcdConfig {
-            endpoints: vec![DEFAULT_ETCD_ENDPOINT.to_owned()],
-            ..EtcdConfig::default()
-        });
-        if config.endpoints.is_empty() {
-            let reason = "`endpoints` is missing; list the etcd servers, e.g. [\"host:2379\"]";
-            return Err(Error::Config(reason.to_owned()));
-        }
-        let scheme = if config.tls.is_some() { "https" } else { "http" };
-        let tls = config.tls.unwrap_or_default();
+    pub(crate) fn new(config: Option<&ConfigObject>) -> ConfigResult<Self> {
+        let default = ConfigObject::parse(DEFAULT_ETCD_CONFIG)?;
+        let config = config.unwrap_or(&default);
+        let addresses = config.field("endpoints", "an array of strings", |list| Vec::<String>::deserialize(list).ok())?;
+        let addresses = addresses.filter(|addresses| !addresses.is_empty());
+        let addresses = addresses.ok_or("`endpoints` is missing; list the etcd servers, e.g. [\"host:2379\"]")?;
+        let tls = config.object("TLS")?.or(config.object("tls")?);
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        let tls = tls.unwrap_or_default();
         let tls = TlsSettings {
-            server_name: non_empty(tls.server_name),
-            is_insecure: tls.insecure_skip_verify,
+            server_name: tls.raw_string("ServerName")?,
+            is_insecure: tls.flag("InsecureSkipVerify")?,
             ..TlsSettings::default()
         };
-        let timeout = match config.dial_timeout {
-            0 => REQUEST_TIMEOUT,
-            ns => Duration::from_nanos(ns),
-        };
+        let timeout = config.duration_or("dial-timeout", REQUEST_TIMEOUT)?;
+        let (username, password) = read_login(config)?;
         let endpoint = |address: String| {
             let url = match address.contains("://") {
                 true => address.clone(),
@@ -456,13 +372,9 @@ impl Etcd {
             Ok((address, Endpoint::new(&url, &tls, timeout)?))
         };
         Ok(Self {
-            endpoints: config
-                .endpoints
-                .into_iter()
-                .map(endpoint)
-                .collect::<Result<_, Error>>()?,
-            username: config.username,
-            password: config.password,
+            endpoints: addresses.into_iter().map(endpoint).collect::<ConfigResult<_>>()?,
+            username,
+            password,
         })
     }
 
@@ -540,19 +452,6 @@ impl KeyValueStore for Etcd {
     }
 }
 
-/// TLS settings for connections to Consul or etcd.
-#[derive(Clone, Debug, Default)]
-struct TlsSettings {
-    /// The name that the server's certificate must contain, if it differs from the host in the address.
-    server_name: Option<String>,
-    /// PEM-encoded CA certificates, or empty to use the system's CAs.
-    authorities: Vec<Vec<u8>>,
-    /// The PEM-encoded client certificate and key.
-    identity: Option<Vec<u8>>,
-    /// Disables certificate verification.
-    is_insecure: bool,
-}
-
 /// An HTTP client for one Consul or etcd server.
 #[derive(Debug)]
 struct Endpoint {
@@ -560,58 +459,14 @@ struct Endpoint {
     url: Url,
 }
 
-/// A DNS resolver that ignores the requested name and resolves the configured host instead. This lets the URL carry the
-/// TLS server name while the client connects to the real host.
-struct FixedHostResolver(String);
-
-impl Resolve for FixedHostResolver {
-    fn resolve(&self, _: Name) -> Resolving {
-        let host = self.0.clone();
-        Box::pin(async move {
-            let found: Vec<_> = tokio::net::lookup_host((host, 0)).await?.collect();
-            Ok(Box::new(found.into_iter()) as Addrs)
-        })
-    }
-}
-
 impl Endpoint {
     /// Creates a client for the server at `url`. Only the scheme, host and port are used.
-    #[expect(
-        deprecated,
-        reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
-    )]
-    fn new(url: &str, tls: &TlsSettings, timeout: Duration) -> Result<Self, Error> {
-        let invalid = || Error::Config(format!("invalid server address {url}: expected host:port"));
-        let mut url = Url::parse(url).map_err(|_| invalid())?;
-        let host = url.host_str().ok_or_else(invalid)?.to_owned();
-        // Use `ring` as the TLS crypto provider, because it builds without CMake. An error only means that a provider
-        // is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut builder = Client::builder()
-            .no_proxy()
-            .timeout(timeout)
-            .tls_danger_accept_invalid_certs(tls.is_insecure);
-        if url.scheme() == "https" {
-            if let Some(name) = &tls.server_name {
-                url.set_host(Some(name)).map_err(|_| invalid())?;
-                builder = builder.dns_resolver(FixedHostResolver(host));
-            }
-            if !tls.authorities.is_empty() {
-                let mut authorities = Vec::new();
-                for pem in &tls.authorities {
-                    authorities.extend(Certificate::from_pem_bundle(pem).map_err(tls_error("CA certificate"))?);
-                }
-                builder = builder.tls_certs_only(authorities);
-            }
-            if let Some(pem) = &tls.identity {
-                builder = builder.identity(Identity::from_pem(pem).map_err(tls_error("client certificate"))?);
-            }
-        } else {
-            // Plain HTTP needs no CA certificates, so avoid loading the system's certificates, which takes
-            // milliseconds.
-            builder = builder.tls_certs_only([]);
-        }
-        let client = builder.build().map_err(tls_error("could not configure TLS"))?;
+    fn new(url: &str, tls: &TlsSettings, timeout: Duration) -> ConfigResult<Self> {
+        let parsed = Url::parse(url).ok().filter(Url::has_host);
+        let parsed = parsed.ok_or_else(|| format!("invalid server address {url}: expected host:port"))?;
+        let (builder, url) = tls.configure_client(parsed)?;
+        let client = builder.timeout(timeout).build();
+        let client = client.map_err(|error| format!("could not configure TLS: {}", error_chain(&error)))?;
         Ok(Self { client, url })
     }
 
@@ -652,19 +507,4 @@ async fn send_request(request: RequestBuilder) -> io::Result<Option<Vec<u8>>> {
         return Err(io::Error::other(format!("HTTP status {status}: {reason}")));
     }
     Ok(Some(body.into()))
-}
-
-fn tls_error(what: &'static str) -> impl Fn(reqwest::Error) -> Error {
-    move |error| Error::Config(format!("{what}: {}", error_chain(&error)))
-}
-
-/// Formats an error with its chain of causes.
-fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(next) = cause {
-        text.push_str(&format!(": {next}"));
-        cause = next.source();
-    }
-    text
 }

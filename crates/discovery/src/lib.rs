@@ -8,14 +8,15 @@
 //!  consul-kv, etcd-kv  ──► key_value ──► leader record ───► cluster::registry
 //! ```
 
-use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use cluster::registry::Registry;
 use cluster::search::TargetSource;
-use serde::de::DeserializeOwned;
+use common::config_file::{self, ConfigObject, ConfigResult};
 use service::Service;
+
+use crate::dns::Dns;
+use crate::key_value::{Consul, Etcd};
 
 mod dns;
 mod key_value;
@@ -57,21 +58,10 @@ pub enum DiscoveryBackend {
     Registry(Arc<dyn Registry>),
 }
 
-/// An error in the discovery configuration.
+/// The discovery configuration is invalid, or a file that it refers to cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// A configuration file, or a file that it refers to, cannot be read.
-    #[error("-disco-config: could not read {}: {source}", path.display())]
-    File {
-        /// The path of the file that could not be read.
-        path: PathBuf,
-        /// The underlying I/O error.
-        source: io::Error,
-    },
-    /// The configuration is invalid.
-    #[error("-disco-config: {0}")]
-    Config(String),
-}
+#[error("-disco-config: {0}")]
+pub struct Error(String);
 
 impl DiscoveryMode {
     /// Parses the value of `-disco-mode`.
@@ -88,58 +78,33 @@ impl DiscoveryMode {
 
 /// Reads the configuration and creates the backend. No queries are sent yet.
 pub fn open(options: &DiscoveryOptions, service: &Service) -> Result<DiscoveryBackend, Error> {
-    let text = read_config(&options.config)?;
-    let text = configfile::expand(&text);
-    match options.mode {
+    open_backend(options, service).map_err(Error)
+}
+
+fn open_backend(options: &DiscoveryOptions, service: &Service) -> ConfigResult<DiscoveryBackend> {
+    let text = config_file::expand(&read_config(&options.config)?);
+    let config = (!text.trim().is_empty()).then(|| ConfigObject::parse(&text)).transpose()?;
+    let empty = ConfigObject::default();
+    let fields = config.as_ref().unwrap_or(&empty);
+    let backend = match options.mode {
         DiscoveryMode::Dns => {
-            let hosts = env_var("RQLITE_DISCO_DNS_HOSTS");
-            let dns = dns::Dns::from_address_records(parse_config(&text)?, options.port, &hosts, service);
-            Ok(DiscoveryBackend::Targets(Arc::new(dns?)))
+            let hosts = std::env::var("RQLITE_DISCO_DNS_HOSTS").unwrap_or_default();
+            DiscoveryBackend::Targets(Arc::new(Dns::from_address_records(fields, options.port, &hosts, service)?))
         }
-        DiscoveryMode::DnsSrv => Ok(DiscoveryBackend::Targets(Arc::new(dns::Dns::from_srv_records(
-            parse_config(&text)?,
-            service,
-        )?))),
-        DiscoveryMode::Consul => {
-            let consul = key_value::Consul::new(parse_config(&text)?, env_var)?;
-            Ok(key_value::open(consul, &options.key, service))
-        }
-        DiscoveryMode::Etcd => {
-            let config = Some(&text).filter(|text| !text.trim().is_empty());
-            let etcd = key_value::Etcd::new(config.map(|text| parse_config(text)).transpose()?)?;
-            Ok(key_value::open(etcd, &options.key, service))
-        }
-    }
+        DiscoveryMode::DnsSrv => DiscoveryBackend::Targets(Arc::new(Dns::from_srv_records(fields, service)?)),
+        DiscoveryMode::Consul => key_value::open(Consul::new(fields)?, &options.key, service),
+        DiscoveryMode::Etcd => key_value::open(Etcd::new(config.as_ref())?, &options.key, service),
+    };
+    fields.log_warnings("-disco-config");
+    Ok(backend)
 }
 
 /// Returns the content of the file `config`, or `config` itself if it is inline JSON or empty.
-fn read_config(config: &str) -> Result<String, Error> {
+fn read_config(config: &str) -> ConfigResult<String> {
     match std::fs::read_to_string(config) {
         Ok(text) => Ok(text),
         Err(_) if config.trim().is_empty() || config.trim_start().starts_with('{') => Ok(config.to_owned()),
-        Err(source) => Err(Error::File {
-            path: config.into(),
-            source,
-        }),
+        Err(error) => Err(format!("could not read {config}: {error}")),
     }
 }
 
-/// Parses the JSON configuration. An empty string yields the defaults.
-fn parse_config<T: DeserializeOwned + Default>(text: &str) -> Result<T, Error> {
-    if text.trim().is_empty() {
-        return Ok(T::default());
-    }
-    serde_json::from_str(text).map_err(|error| {
-        let text = error.to_string();
-        // In serde's message, the part before "expected" quotes the invalid value, which may be a secret. Omit that
-        // part.
-        let expected = text
-            .rsplit_once(", expected ")
-            .map(|(_, rest)| format!("expected {rest}"));
-        Error::Config(format!("invalid configuration: {}", expected.unwrap_or(text)))
-    })
-}
-
-fn env_var(name: &str) -> String {
-    std::env::var(name).unwrap_or_default()
-}

@@ -88,7 +88,7 @@ fn config_errors_describe_the_problem_without_leaking_secrets() {
         ),
         (DiscoveryMode::Etcd, "{}", "`endpoints` is missing"),
         (DiscoveryMode::Dns, "/no/such/file", "read /no/such/file"),
-        (DiscoveryMode::Dns, r#"{"name":"a""#, "EOF while parsing an object"),
+        (DiscoveryMode::Dns, r#"{"name":"a""#, "invalid JSON at line 1, column 11"),
         (
             DiscoveryMode::Dns,
             r#"{"server":"ns.test"}"#,
@@ -100,7 +100,7 @@ fn config_errors_describe_the_problem_without_leaking_secrets() {
     }
     let text = open_error(DiscoveryMode::Consul, r#"{"tls_config":"hunter2"}"#);
     assert!(
-        text.contains("expected struct TlsConfig") && !text.contains("hunter2"),
+        text.contains("`tls_config` must be an object") && !text.contains("hunter2"),
         "{text}"
     );
 }

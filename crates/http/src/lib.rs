@@ -38,7 +38,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use crate::endpoint::debug::MetricsHistory;
 use crate::live::LiveQueries;
 
-pub use service::duration;
 
 #[cfg(test)]
 mod tests;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use common::duration;
 use bytes::{Bytes, BytesMut};
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
 use http_body_util::BodyExt;
@@ -19,7 +20,7 @@ use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
-use service::{Caller, ReadLevel, Service, duration};
+use service::{Caller, ReadLevel, Service};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};

@@ -197,7 +197,7 @@ pub fn format_help(table: &[CliFlag]) -> String {
 }
 
 fn undefined_long_flag_error(table: &[CliFlag], name: &str) -> Error {
-    let nearest = syntax::closest_match(name, table.iter().map(|flag| flag.long));
+    let nearest = common::closest_match(name, table.iter().map(|flag| flag.long));
     let hint = nearest
         .map(|nearest| format!(": did you mean --{nearest}?"))
         .unwrap_or_default();

@@ -177,9 +177,6 @@ pub fn is_keyword(word: &str) -> bool {
     KEYWORDS.binary_search(&word.to_ascii_uppercase().as_str()).is_ok()
 }
 
-/// Minimum similarity, from 0 to 1, for a "did you mean" suggestion.
-const SIMILARITY_MIN: f64 = 0.6;
-
 /// The part of a statement that a SQLite error message refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ErrorSubject<'m> {
@@ -236,20 +233,6 @@ pub fn find_error_spans(sql: &str, subject: ErrorSubject<'_>) -> Vec<(usize, usi
         !token.kind.is_blank() && (token.text.eq_ignore_ascii_case(name) || bare.eq_ignore_ascii_case(name))
     });
     found.map(|token| (token.start, token.end())).collect()
-}
-
-/// Returns the candidate that is most similar to `name`, if any is similar enough.
-pub fn closest_match<'c>(name: &str, candidates: impl Iterator<Item = &'c str>) -> Option<&'c str> {
-    let name = name.to_lowercase();
-    let scored = candidates.map(|candidate| {
-        (
-            strsim::normalized_damerau_levenshtein(&name, &candidate.to_lowercase()),
-            candidate,
-        )
-    });
-    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0));
-    best.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
-        .map(|(_, candidate)| candidate)
 }
 
 /// Returns the line of `sql` that contains `span`, followed by a line of carets under the span.

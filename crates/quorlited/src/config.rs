@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use http::duration;
+use common::duration;
 use net::tls;
 use service::{queue, read};
 use store::config::ReapTimeouts;

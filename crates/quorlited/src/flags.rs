@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
-use http::duration;
+use common::duration;
 use store::node::is_data_directory;
 
 use self::FlagType::{Bool, Duration, Int, Text, Uint};
@@ -172,28 +172,17 @@ pub fn default_value(flag: &Flag) -> FlagValue {
 }
 
 fn find_flag(name: &str) -> Result<&'static Flag, FlagError> {
-    match ALL_FLAGS.iter().find(|flag| flag.name == name) {
+    match Flag::from_name(name) {
         Some(flag) => Ok(flag),
         None if name == "h" || name == "help" => Err(FlagError::Help),
         None => {
-            let suggestion = most_similar_flag(name).map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
+            let closest = common::closest_match(name, ALL_FLAGS.iter().map(|flag| flag.name));
+            let suggestion = closest.map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
             Err(FlagError::Usage(format!(
                 "flag provided but not defined: -{name}{suggestion}"
             )))
         }
     }
-}
-
-/// Returns the name of the flag with the smallest edit distance to `name`, or `None` if no flag is similar enough to
-/// suggest.
-fn most_similar_flag(name: &str) -> Option<&'static str> {
-    const SIMILARITY_MIN: f64 = 0.6;
-    let scored = ALL_FLAGS
-        .iter()
-        .map(|flag| (strsim::normalized_damerau_levenshtein(name, flag.name), flag.name));
-    let best = scored.max_by(|one, other| one.0.total_cmp(&other.0));
-    best.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
-        .map(|(_, flag)| flag)
 }
 
 fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {

@@ -18,7 +18,6 @@
 pub mod changes;
 pub mod counters;
 mod dry_run;
-pub mod duration;
 mod error;
 pub mod operation;
 pub mod queue;

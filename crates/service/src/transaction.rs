@@ -28,6 +28,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use std::{fmt, mem};
 
+use common::duration;
 use auth::Permission;
 use command::entry::AbortTransaction;
 use command::request::{
@@ -45,7 +46,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::error::{Error, FailureKind};
 use crate::operation::{Operation, OperationResponse};
 use crate::route::RouteError;
-use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize, duration};
+use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize};
 
 #[cfg(test)]
 mod tests;

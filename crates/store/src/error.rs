@@ -230,13 +230,4 @@ impl From<statefile::Error> for Error {
     }
 }
 
-/// Formats an error and all of its sources on one line, separated by colons.
-pub fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    text
-}
+pub use common::error_chain;

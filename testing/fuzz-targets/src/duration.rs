@@ -33,9 +33,9 @@ pub fn check_against_model(text: &str, parsed: Option<i64>) {
                 error <= 1.0 + estimate_component_count(text) as f64 + model.abs() * 1e-12,
                 "{text}: parsed as {parsed} ns, expected {model} ns"
             );
-            let written = http::duration::format_ns(parsed);
+            let written = common::duration::format_ns(parsed);
             assert_eq!(
-                http::duration::parse_ns(&written),
+                common::duration::parse_ns(&written),
                 Some(parsed),
                 "{text} was formatted as {written}"
             );

@@ -102,7 +102,7 @@ fn format_value(value: &FlagValue) -> String {
         FlagValue::Text(text) => text.clone(),
         FlagValue::Int(value) => value.to_string(),
         FlagValue::Uint(value) => value.to_string(),
-        FlagValue::Duration(ns) => http::duration::format_ns(*ns),
+        FlagValue::Duration(ns) => common::duration::format_ns(*ns),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use http::duration::parse_ns;
+use common::duration::parse_ns;
 use http::request::{ParamError, Params};
 
 use crate::{Meter, duration, with_memory_limit};

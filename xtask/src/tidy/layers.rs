@@ -7,12 +7,13 @@
 use super::Finding;
 use super::tree::{File, Tree};
 
-/// Each crate, by directory name, and the workspace crates that it may depend on.
+/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common`.
 const LAYERS: &[(&str, &[&str])] = &[
     ("command", &[]),
     ("sql", &[]),
     ("auth", &[]),
-    ("configfile", &[]),
+    ("common", &[]),
+    ("outbound", &[]),
     ("mutation", &[]),
     ("statefile", &[]),
     ("sqlite", &["command", "sql", "statefile", "mutation"]),
@@ -24,10 +25,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("service", &["auth", "store", "sqlite", "command", "sql", "net"]),
     ("cluster", &["service", "store", "command", "net", "statefile"]),
-    ("backup", &["service", "store", "command", "configfile"]),
-    ("discovery", &["cluster", "service", "net", "configfile"]),
+    ("backup", &["service", "store", "command"]),
+    ("discovery", &["cluster", "service", "net", "outbound"]),
     ("http", &["service", "command", "sql", "net"]),
-    ("cdc", &["http", "service", "store"]),
+    ("cdc", &["http", "service", "store", "outbound"]),
     (
         "quorlited",
         &[
@@ -177,7 +178,7 @@ fn check_dependency(
     let name = dependency.name;
     if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
         let is_allowed_for_tests = dependency.is_dev && *target == "sim" && ["store", "quorlited"].contains(&dir);
-        let is_forbidden = !is_allowed_for_tests && !allowed.contains(target);
+        let is_forbidden = !is_allowed_for_tests && *target != "common" && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }
     let (_, allowed_dirs) = RESTRICTED_DEPENDENCIES.iter().find(|(external, _)| *external == name)?;

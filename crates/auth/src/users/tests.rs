@@ -3,8 +3,7 @@
 use ring::hmac::{HMAC_SHA256, Key};
 use ring::rand::SystemRandom;
 
-use super::{CredentialLookup, Grant, Users, today};
-use crate::audit::{format_date, parse_date};
+use super::{CredentialLookup, Grant, Users};
 use crate::{Credentials, Permission, users};
 
 fn parse_users(text: &str) -> Result<Users, String> {
@@ -174,14 +173,6 @@ fn token_is_valid_through_expiry_date() {
         assert!(authenticate(&users, &Credentials::user("robo", "")).is_none());
         assert!(authenticate(&users, &Credentials::token(hash.as_str())).is_none());
     }
-    assert_eq!(
-        (
-            parse_date("1970-01-01"),
-            parse_date("2000-03-01"),
-            parse_date("2026-12-31")
-        ),
-        (Some(0), Some(11_017), Some(20_818))
-    );
     for date in [
         "2025-02-29",
         "2025-13-01",
@@ -190,10 +181,10 @@ fn token_is_valid_through_expiry_date() {
         "tomorrow",
         "2025-01-01-",
     ] {
-        assert_eq!(parse_date(date), None, "{date}");
+        let text = format!(r#"[{{"username":"robo","token_hash":"{hash}","perms":["query"],"expires":"{date}"}}]"#);
+        let error = parse_users(&text).err();
+        assert!(error.is_some_and(|error| error.contains("must be a date")), "{date}");
     }
-    assert!(today() > 20_000);
-    assert!((0..100_000).all(|number| parse_date(&format_date(number)) == Some(number)));
 }
 
 #[test]

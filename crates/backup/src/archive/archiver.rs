@@ -15,10 +15,11 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use common::duration;
 use futures_util::{StreamExt, stream};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
-use service::{Service, duration};
+use service::{Service};
 use store::Node;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_name};
 use store::node::status::NodeStatus;

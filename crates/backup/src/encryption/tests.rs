@@ -96,6 +96,25 @@ async fn modified_or_truncated_data_is_rejected() {
 }
 
 #[tokio::test]
+async fn failed_input_does_not_produce_a_complete_file() {
+    let failure = stream::iter([Err(service::TruncatedBody("disk error".to_owned()))]);
+    let body = Box::pin(stream_in_chunks(&vec![7; 100_000], 50_000).chain(failure));
+    let mut output: Vec<_> = parse_test_key().encrypt(body).collect().await;
+    assert_eq!(output.pop().unwrap().unwrap_err().0, "disk error");
+    let partial: Vec<u8> = output.into_iter().flat_map(Result::unwrap).collect();
+    let error = decrypt_all(&[parse_test_key()], &partial, 9000).await.unwrap_err();
+    assert!(error.contains("truncated"), "{error}");
+}
+
+#[tokio::test]
+async fn endless_header_is_rejected() {
+    let lines = stream::repeat_with(|| Ok(Bytes::from("-> stanza\n\n".repeat(100))));
+    let body = stream_in_chunks(super::MAGIC, 10).chain(lines);
+    let first = decrypt(vec![parse_test_key()], Box::pin(body)).next().await;
+    assert_eq!(first, Some(Err(super::CORRUPT_ERROR)));
+}
+
+#[tokio::test]
 async fn age_files_require_a_key_and_unencrypted_files_require_no_key() {
     let rage_file = STANDARD.decode(RAGE_ENCRYPTED_FILE_BASE64).unwrap();
     let opened = decrypt_all(&[parse_test_key()], &rage_file, 10).await;
@@ -152,7 +171,8 @@ async fn key_file_is_private_is_never_overwritten_and_supports_rotation() {
 }
 
 /// Runs the official test vectors from <https://github.com/C2SP/CCTV/tree/main/age>. Each file starts with its expected
-/// result. Vectors for unsupported features are omitted: passphrases, ASCII armor and other key types.
+/// result. Vectors for unsupported features are omitted: passphrases, ASCII armor and other key types. So are
+/// `stanza_missing_body` and `stanza_missing_final_line`, whose authentic headers the `age` crate deliberately accepts.
 #[tokio::test]
 async fn decryption_matches_official_age_test_vectors() {
     let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/age");
@@ -192,5 +212,5 @@ async fn decryption_matches_official_age_test_vectors() {
         }
         vectors += 1;
     }
-    assert_eq!(vectors, 65);
+    assert_eq!(vectors, 63);
 }

@@ -13,14 +13,14 @@ fn read_config(json: &str) -> Result<Config, String> {
 
 #[test]
 fn stdout_or_url_as_flag_value_uses_default_settings() {
-    let config = Config::read("stdout").unwrap();
+    let mut config = Config::read("stdout").unwrap();
     assert_eq!(config.endpoint.name(), "stdout");
     assert_eq!(
         (config.batch_groups_max, config.batch_delay_max),
         (10, Duration::from_millis(200))
     );
     assert_eq!(
-        (config.attempts_max, config.backoff_min),
+        (config.attempts_max, config.backoff.next_delay()),
         (None, Duration::from_secs(1))
     );
     let config = Config::read("http://me:secret@sink.lan/ingest").unwrap();
@@ -29,16 +29,15 @@ fn stdout_or_url_as_flag_value_uses_default_settings() {
 
 #[test]
 fn durations_and_policies_accept_numbers_or_strings() {
-    let config = read_config(
+    let mut config = read_config(
         r#"{"endpoint": "http://sink.lan", "max_batch_delay": 500000000, "transmit_min_backoff": "250ms",
             "transmit_retry_policy": "ExponentialRetryPolicy", "max_batch_size": 50, "transmit_max_retries": -1,
             "table_filter": "^(orders|items)$", "high_watermark_interval": "2s"}"#,
     )
     .unwrap();
     assert_eq!(config.batch_delay_max, Duration::from_millis(500));
-    assert_eq!(config.backoff_min, Duration::from_millis(250));
+    assert_eq!([(); 2].map(|()| config.backoff.next_delay().as_millis()), [500, 1000]);
     assert_eq!(config.watermark_interval, Duration::from_secs(2));
-    assert!(config.has_exponential_backoff);
     assert_eq!((config.batch_groups_max, config.attempts_max), (50, None));
     assert!(!config.table_filter.unwrap().is_match("old_orders"));
 }
@@ -51,13 +50,13 @@ fn error_identifies_invalid_field() {
         (r#"{"endpoint": "stdout", "table_filter": "("}"#, "table_filter"),
         (
             r#"{"endpoint": "stdout", "max_batch_delay": "soon"}"#,
-            "max_batch_delay \"soon\" is not a valid duration",
+            "`max_batch_delay` must be a duration",
         ),
         (
             r#"{"endpoint": "stdout", "transmit_retry_policy": "Never"}"#,
             "transmit_retry_policy",
         ),
-        ("{", "EOF"),
+        ("{", "invalid JSON at line 1, column 1"),
     ] {
         let error = read_config(json).unwrap_err();
         assert!(error.contains(part), "{error}");

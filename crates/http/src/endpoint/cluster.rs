@@ -6,6 +6,7 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
+use common::duration;
 use command::entry::SettingsChange;
 use command::request::{Statement, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
@@ -17,7 +18,7 @@ use serde_json::{Value, json};
 use service::node::ClusterMember;
 use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
 use service::route::PeerError;
-use service::{Error, FailureKind, Permission, Service, duration};
+use service::{Error, FailureKind, Permission, Service};
 
 use crate::endpoint::{GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, sql};
 use crate::json::writer::{self, JsonWriter, Pretty};

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use common::duration;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
@@ -13,7 +14,7 @@ use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, Role, StateHash, panic_counts, sqlite_version,
 };
-use service::{Error, Permission, Service, VERSION, duration};
+use service::{Error, Permission, Service, VERSION};
 
 use crate::ApiState;
 use crate::endpoint::GET;

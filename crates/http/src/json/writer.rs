@@ -5,6 +5,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Utc};
 use base64::Engine;
 use command::rows::CellRef;
 use serde_json::Value;
@@ -450,8 +451,6 @@ pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 /// milliseconds.
 const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 
-const SECONDS_PER_DAY: i64 = 86_400;
-
 /// A timestamp whose year cannot be represented in RFC 3339.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Time.MarshalText: year outside of range [0,9999]")]
@@ -460,146 +459,66 @@ pub struct TimeOutOfRange;
 /// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
 /// Unix epoch, or milliseconds if its magnitude exceeds [`TIMESTAMP_SECONDS_MAX`].
 pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
-    let (seconds, nanoseconds) = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
-        (value.div_euclid(1000), value.rem_euclid(1000) as u32 * 1_000_000)
-    } else {
-        (value, 0)
+    let time = match value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
+        true => DateTime::from_timestamp_millis(value),
+        false => DateTime::from_timestamp(value, 0),
     };
-    Ok(date_time_from_unix(seconds, nanoseconds)?.to_rfc3339())
+    let time = time.filter(|time| (0..=9999).contains(&time.year()));
+    Ok(format_rfc3339(time.ok_or(TimeOutOfRange)?.naive_utc(), "Z"))
 }
 
 /// Formats a system time as RFC 3339, with nanosecond precision.
 pub fn format_time(time: SystemTime) -> String {
-    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let seconds = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
-    date_time_from_unix(seconds, since.subsec_nanos())
-        .map_or_else(|_| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
+    format_rfc3339(DateTime::<Utc>::from(time).naive_utc(), "Z")
 }
 
 /// Converts text from a `date`, `datetime` or `timestamp` column to RFC 3339, as Go's `time` package would. Accepts the
 /// formats that are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
 pub fn format_text_timestamp(text: &[u8]) -> String {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
-    DateTime::parse(text).map_or_else(|| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
+    let parsed = TimeParser(text).read_timestamp();
+    parsed.map_or_else(|| ZERO_TIME.to_owned(), |(time, zone)| format_rfc3339(time, zone))
 }
 
-fn date_time_from_unix(seconds: i64, nanosecond: u32) -> Result<DateTime, TimeOutOfRange> {
-    let (year, month, day) = civil_from_days(seconds.div_euclid(SECONDS_PER_DAY));
-    if !(0..=9999).contains(&year) {
-        return Err(TimeOutOfRange);
-    }
-    let second_of_day = seconds.rem_euclid(SECONDS_PER_DAY) as u32;
-    Ok(DateTime {
-        year: year as u32,
-        month,
-        day,
-        hour: second_of_day / 3600,
-        minute: second_of_day / 60 % 60,
-        second: second_of_day % 60,
-        nanosecond,
-        zone: Zone::Utc,
-    })
+/// Formats a time like Go's `RFC3339Nano`, which omits the trailing zeros of the fraction. `zone` is `Z` or an offset.
+fn format_rfc3339(time: NaiveDateTime, zone: &str) -> String {
+    let (year, month, day) = (time.year(), time.month(), time.day());
+    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let fraction = format!(".{:09}", time.nanosecond());
+    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")
 }
 
-/// A date and time with a time zone.
-struct DateTime {
-    year: u32,
-    month: u32,
-    day: u32,
-    hour: u32,
-    minute: u32,
-    second: u32,
-    nanosecond: u32,
-    zone: Zone,
-}
-
-enum Zone {
-    Utc,
-    Offset { sign: u8, hour: u32, minute: u32 },
-}
-
-impl DateTime {
-    fn parse(text: &[u8]) -> Option<Self> {
-        let mut rest = TimeParser(text);
-        let mut date_time = Self {
-            year: rest.read_number(4)?,
-            month: rest.skip_separator(b"-")?.read_number(2)?,
-            day: rest.skip_separator(b"-")?.read_number(2)?,
-            hour: 0,
-            minute: 0,
-            second: 0,
-            nanosecond: 0,
-            zone: Zone::Utc,
-        };
-        if !rest.0.is_empty() {
-            date_time.parse_time(rest.skip_separator(b" T")?)?;
-        }
-        (rest.0.is_empty() && date_time.is_valid()).then_some(date_time)
-    }
-
-    fn parse_time(&mut self, rest: &mut TimeParser<'_>) -> Option<()> {
-        self.hour = rest.read_hour()?;
-        self.minute = rest.skip_separator(b":")?.read_number(2)?;
-        if rest.0.is_empty() {
-            return Some(());
-        }
-        self.second = rest.skip_separator(b":")?.read_number(2)?;
-        self.nanosecond = rest.read_fraction();
-        if let [sign @ (b'+' | b'-'), tail @ ..] = rest.0 {
-            *rest = TimeParser(tail);
-            let (hour, minute) = (rest.read_number(2)?, rest.skip_separator(b":")?.read_number(2)?);
-            let is_utc = hour == 0 && minute == 0;
-            self.zone = if is_utc {
-                Zone::Utc
-            } else {
-                Zone::Offset {
-                    sign: *sign,
-                    hour,
-                    minute,
-                }
-            };
-        }
-        Some(())
-    }
-
-    fn is_valid(&self) -> bool {
-        let zone_ok = match self.zone {
-            Zone::Utc => true,
-            Zone::Offset { hour, minute, .. } => hour < 24 && minute < 60,
-        };
-        (1..=12).contains(&self.month)
-            && (1..=days_in_month(self.year, self.month)).contains(&self.day)
-            && self.hour < 24
-            && self.minute < 60
-            && self.second < 60
-            && zone_ok
-    }
-
-    fn to_rfc3339(&self) -> String {
-        let mut text = format!(
-            "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
-            self.year, self.month, self.day, self.hour, self.minute, self.second
-        );
-        if self.nanosecond > 0 {
-            let digits = format!("{:09}", self.nanosecond);
-            text.push('.');
-            text.push_str(digits.trim_end_matches('0'));
-        }
-        match self.zone {
-            Zone::Utc => text.push('Z'),
-            Zone::Offset { sign, hour, minute } => {
-                text.push(char::from(sign));
-                text.push_str(&format!("{hour:02}:{minute:02}"));
-            }
-        }
-        text
-    }
-}
-
-/// The unparsed remainder of a timestamp.
+/// The unparsed remainder of a timestamp. chrono's parser accepts different text than Go's, e.g. one-digit months.
 struct TimeParser<'a>(&'a [u8]);
 
 impl<'a> TimeParser<'a> {
+    /// Reads all of the text. Returns the local time and its zone, which is `Z` or an offset such as `+01:00`.
+    fn read_timestamp(&mut self) -> Option<(NaiveDateTime, &'a str)> {
+        let date = NaiveDate::from_ymd_opt(
+            self.read_number(4)?.cast_signed(),
+            self.skip_separator(b"-")?.read_number(2)?,
+            self.skip_separator(b"-")?.read_number(2)?,
+        )?;
+        if self.0.is_empty() {
+            return Some((date.and_time(NaiveTime::MIN), "Z"));
+        }
+        let hour = self.skip_separator(b" T")?.read_hour()?;
+        let minute = self.skip_separator(b":")?.read_number(2)?;
+        let second = match self.0 {
+            [] => 0,
+            _ => self.skip_separator(b":")?.read_number(2)?,
+        };
+        let time = date.and_hms_nano_opt(hour, minute, second, self.read_fraction())?;
+        if matches!(self.0, b"" | b"+00:00" | b"-00:00") {
+            return Some((time, "Z"));
+        }
+        let zone = std::str::from_utf8(self.0).ok()?;
+        let hours = self.skip_separator(b"+-")?.read_number(2)?;
+        let minutes = self.skip_separator(b":")?.read_number(2)?;
+        (hours < 24 && minutes < 60 && self.0.is_empty()).then_some((time, zone))
+    }
+
     /// Reads exactly `width` digits.
     fn read_number(&mut self, width: usize) -> Option<u32> {
         let (digits, rest) = self.0.split_at_checked(width)?;
@@ -637,34 +556,4 @@ impl<'a> TimeParser<'a> {
             value * 10 + digits.get(at).map_or(0, |digit| u32::from(digit - b'0'))
         })
     }
-}
-
-fn days_in_month(year: u32, month: u32) -> u32 {
-    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Converts days since 1970-01-01 to a date in the proleptic Gregorian calendar.
-///
-/// Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms", `civil_from_days`.
-fn civil_from_days(days: i64) -> (i64, u32, u32) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let day_of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = (day_of_year - (153 * shifted_month + 2) / 5 + 1) as u32;
-    let month = (if shifted_month < 10 {
-        shifted_month + 3
-    } else {
-        shifted_month - 9
-    }) as u32;
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day)
 }

@@ -130,7 +130,7 @@ pub fn unknown_command_error(line: &str) -> ClientError {
     if let Some(hint) = other_shell_command_hint(line) {
         return ClientError::Usage(format!("unknown command {word}: {hint}"));
     }
-    let nearest = syntax::closest_match(word, COMMANDS.iter().map(|command| command.name));
+    let nearest = common::closest_match(word, COMMANDS.iter().map(|command| command.name));
     let hint = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
     ClientError::Usage(format!("unknown command {word}: {hint}"))
 }

@@ -366,10 +366,10 @@ fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -
 fn suggest_name(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<String> {
     let names = session.schema.load_names();
     let found = match subject {
-        ErrorSubject::Table(name) => syntax::closest_match(name, names.tables()),
-        ErrorSubject::Column(name) => syntax::closest_match(name, names.columns_for_statement(statement)),
-        ErrorSubject::Function(name) => syntax::closest_match(name, FUNCTIONS.iter().copied()),
-        ErrorSubject::Syntax(word) if !is_keyword(word) => syntax::closest_match(word, KEYWORDS.iter().copied()),
+        ErrorSubject::Table(name) => common::closest_match(name, names.tables()),
+        ErrorSubject::Column(name) => common::closest_match(name, names.columns_for_statement(statement)),
+        ErrorSubject::Function(name) => common::closest_match(name, FUNCTIONS.iter().copied()),
+        ErrorSubject::Syntax(word) if !is_keyword(word) => common::closest_match(word, KEYWORDS.iter().copied()),
         ErrorSubject::Syntax(_) | ErrorSubject::EndOfInput => None,
     };
     found.map(str::to_owned)

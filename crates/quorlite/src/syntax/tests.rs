@@ -42,14 +42,6 @@ fn error_messages_map_to_spans() {
 }
 
 #[test]
-fn suggests_the_closest_name() {
-    let names = ["pet", "owner", "flights"];
-    for (typed, suggestion) in [("pets", Some("pet")), ("Flihgts", Some("flights")), ("invoice", None)] {
-        assert_eq!(closest_match(typed, names.into_iter()), suggestion, "{typed}");
-    }
-}
-
-#[test]
 fn postgresql_transaction_control_is_translated() {
     for (statement, translated) in [
         ("START TRANSACTION", "BEGIN"),

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use common::Backoff;
 use command::fault;
 use prost::Message;
 use statefile::StateFileFormat;
@@ -353,8 +354,9 @@ fn needs_resync(raft_node: &RaftNode) -> bool {
 
 /// Resyncs from the leader, retrying with exponential backoff until it succeeds or is no longer needed.
 async fn resync(inner: Weak<Inner>) {
-    let mut delay = RESYNC_BACKOFF_MIN;
+    let mut backoff = Backoff::new(RESYNC_BACKOFF_MIN, RESYNC_BACKOFF_MAX);
     loop {
+        let delay = backoff.next_delay();
         {
             let Some(inner) = inner.upgrade() else { return };
             let raft_node = &inner.raft_node;
@@ -381,7 +383,6 @@ async fn resync(inner: Weak<Inner>) {
             }
         }
         tokio::time::sleep(delay).await;
-        delay = (delay * 2).min(RESYNC_BACKOFF_MAX);
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use common::Backoff;
 use command::Position;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -212,7 +213,7 @@ pub(crate) enum ApplyRetryMode {
 
 /// Exponential backoff between attempts to apply one batch.
 pub(super) struct RetryBackoff {
-    next: Duration,
+    delays: Backoff,
     attempt_started: Instant,
 }
 
@@ -229,7 +230,7 @@ impl Default for ApplyWait {
 impl RetryBackoff {
     pub(super) fn new() -> Self {
         Self {
-            next: BACKOFF_MIN,
+            delays: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             attempt_started: Instant::now(),
         }
     }
@@ -292,8 +293,7 @@ impl ApplyWait {
         self.record_pause(error, index);
         // An attempt that ran for a long time has probably written a lot of data. Wait at least as long as the attempt
         // took, up to `BACKOFF_MAX`, to leave disk bandwidth for other work.
-        let delay = backoff.next.max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
-        backoff.next = (backoff.next * 2).min(BACKOFF_MAX);
+        let delay = backoff.delays.next_delay().max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
         let mut retry_mode = self.retry_mode.subscribe();
         let should_retry = tokio::select! {
             biased;

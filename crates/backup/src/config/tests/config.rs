@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::config::{AnyConfig, AutoBackup, AutoRestore, ConfigObject, ConfigResult};
+use common::config_file::{ConfigObject, ConfigResult};
+
+use crate::config::{AnyConfig, AutoBackup, AutoRestore};
 use crate::uploader::Retention;
 
 const S3_SUB_FIELD: &str = r#""sub": {"region": "eu-north-1", "bucket": "nightly", "path": "db/main.sqlite", "access_key_id": "k",

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use common::config_file::ConfigObject;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
 use crate::Error;
-use crate::config::ConfigObject;
 use crate::storage::{BackupMetadata, Destination, ListedObject, ObjectUpload};
 use crate::testing::{BUCKET_NAME, Fault, Object, TestBucket};
 

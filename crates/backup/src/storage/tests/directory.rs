@@ -4,13 +4,13 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, SystemTime};
 
+use common::config_file::ConfigObject;
 use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
 use serde_json::{Value, json};
 use service::TruncatedBody;
 
 use crate::Error;
-use crate::config::ConfigObject;
 use crate::storage::{BackupMetadata, Directory, ListedObject, ObjectUpload};
 
 fn open_directory(dir: &std::path::Path, name: &str) -> Result<Directory, String> {
