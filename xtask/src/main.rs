@@ -1,21 +1,26 @@
 //! Development tasks for this repository, run as `cargo xtask TASK`.
-//!
-//! | Task | Purpose |
-//! | --- | --- |
-//! | `ci` | Runs rustfmt, tidy, Clippy, the tests, rustdoc and cargo-deny without modifying any source files. |
-//! | `fix` | Applies automatic fixes. |
-//! | `tidy` | Checks the repository rules. |
-//! | `site` | Builds the documentation site. |
 
 mod ci;
 mod site;
 mod tidy;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
+use clap::Parser;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: cargo xtask ci | fix | tidy | site";
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask")]
+enum Task {
+    /// Run rustfmt, tidy, Clippy, the tests, rustdoc and cargo-deny without modifying any source files.
+    Ci,
+    /// Apply automatic fixes.
+    Fix,
+    /// Check the repository rules.
+    Tidy,
+    /// Build the documentation site.
+    Site,
+}
 
 fn main() -> ExitCode {
     let Err(error) = run() else { return ExitCode::SUCCESS };
@@ -24,15 +29,12 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let root = workspace_root()?;
-    match args.as_slice() {
-        ["ci"] => ci::run_checks(&root),
-        ["fix"] => ci::apply_fixes(&root),
-        ["tidy"] => tidy::run(&root),
-        ["site"] => site::build(&root),
-        _ => bail!(USAGE),
+    let (task, root) = (Task::parse(), workspace_root()?);
+    match task {
+        Task::Ci => ci::run_checks(&root),
+        Task::Fix => ci::apply_fixes(&root),
+        Task::Tidy => tidy::run(&root),
+        Task::Site => site::build(&root),
     }
 }
 

@@ -21,10 +21,10 @@ use std::fmt::Write;
 use std::hint::black_box;
 use std::sync::{Arc, OnceLock};
 
-use chrono::{NaiveDate, Utc};
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use chrono::{NaiveDate, Utc};
 use ring::digest::{SHA256, digest};
 use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -257,7 +257,9 @@ impl Users {
                 ));
             }
             let last_day = entry.expires.map(|date| {
-                date.parse().ok().filter(|day: &NaiveDate| day.to_string() == date)
+                date.parse()
+                    .ok()
+                    .filter(|day: &NaiveDate| day.to_string() == date)
                     .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
             });
             let last_day = last_day.transpose()?;

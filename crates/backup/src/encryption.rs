@@ -109,7 +109,9 @@ impl EncryptionKey {
         let failed = |error: io::Error| TruncatedBody(format!("could not encrypt the backup: {error}"));
         let ciphertext = Pipe::default();
         let encryptor = Encryptor::with_recipients([&self.public as &dyn age::Recipient].into_iter());
-        let writer = encryptor.map_err(io::Error::other).and_then(|encryptor| encryptor.wrap_output(ciphertext.clone()));
+        let writer = encryptor
+            .map_err(io::Error::other)
+            .and_then(|encryptor| encryptor.wrap_output(ciphertext.clone()));
         let writer = match writer {
             Ok(writer) => writer,
             Err(error) => return Box::pin(stream::iter([Err(failed(error))])),
@@ -146,7 +148,11 @@ pub fn create_key_file(path: &Path) -> Result<String, Error> {
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         let now = chrono::Utc::now().format("%Y-%m-%dT%H:%M:%SZ");
-        write!(file, "# created: {now}\n# public key: {public}\n{}\n", secret.expose_secret())?;
+        write!(
+            file,
+            "# created: {now}\n# public key: {public}\n{}\n",
+            secret.expose_secret()
+        )?;
         file.sync_all()?;
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
         File::open(dir.unwrap_or(Path::new(".")))?.sync_all()
@@ -171,9 +177,9 @@ async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Downloa
     }
     match (start.starts_with(MAGIC), keys.is_empty()) {
         (false, true) => {
- let start = (!start.is_empty()).then(|| Ok(start.freeze()));
- return Ok(Box::pin(stream::iter(start).chain(body)));
-}
+            let start = (!start.is_empty()).then(|| Ok(start.freeze()));
+            return Ok(Box::pin(stream::iter(start).chain(body)));
+        }
         (false, false) => return Err(NOT_ENCRYPTED_ERROR),
         (true, true) => return Err(NO_KEY_ERROR),
         (true, false) if !keys.iter().any(EncryptionKey::has_secret) => return Err(NO_SECRET_KEY_ERROR),
@@ -182,7 +188,9 @@ async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Downloa
     // The header is not authenticated until it has been parsed, so limit how much data the parser can see.
     let ciphertext = Pipe::default();
     ciphertext.push(&start.split_to(start.len().min(HEADER_BYTES_MAX)));
-    let identities = keys.iter().filter_map(|key| Some(key.secret.as_ref()? as &dyn age::Identity));
+    let identities = keys
+        .iter()
+        .filter_map(|key| Some(key.secret.as_ref()? as &dyn age::Identity));
     let reader = Decryptor::new_buffered(io::BufReader::new(ciphertext.clone()));
     let mut reader = match reader.and_then(|decryptor| decryptor.decrypt(identities)) {
         Ok(reader) => reader,
@@ -203,7 +211,9 @@ async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Downloa
             _ => Ok(Bytes::from(plaintext)),
         }
     });
-    Ok(Box::pin(chunks.try_filter(|chunk| std::future::ready(!chunk.is_empty()))))
+    Ok(Box::pin(
+        chunks.try_filter(|chunk| std::future::ready(!chunk.is_empty())),
+    ))
 }
 
 /// An in-memory byte queue that all of its clones share. Reading from an empty queue fails with

@@ -9,10 +9,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::Backoff;
-use common::config_file::{ConfigObject, ConfigResult};
 use bytes::Bytes;
 use chrono::DateTime;
+use common::Backoff;
+use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::{StreamExt, stream};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use reqwest::{Method, RequestBuilder, Response, StatusCode, redirect};

@@ -20,10 +20,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use common::{Backoff, duration};
 use bytes::Bytes;
 use command::entry::{LoadChunk, LoadFormat, SettingsChange};
 use command::request::ReadLevel;
+use common::{Backoff, duration};
 use flate2::read::MultiGzDecoder;
 use futures_util::StreamExt;
 use service::counters::{add, increment};

@@ -17,9 +17,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use common::config_file::{ConfigObject, ConfigResult};
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
+use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::{Stream, StreamExt, stream};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;

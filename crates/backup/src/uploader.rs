@@ -11,8 +11,8 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
-use common::duration;
 use chrono::{DateTime, NaiveDateTime, Utc};
+use common::duration;
 use futures_util::{StreamExt, stream};
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
 use service::operation::{BackupFormat, BackupRequest};

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use common::root_cause;
 use reqwest::{Certificate, Identity, NoProxy, Proxy, RequestBuilder};
 
 #[cfg(test)]
@@ -250,14 +251,6 @@ fn read_file(path: &Path) -> Result<Vec<u8>, SettingsError> {
 
 fn invalid_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SettingsError {
     SettingsError(format!("{}: {reason}", path.display()))
-}
-
-/// Returns the message of the root cause, because the outer errors only describe library internals.
-pub fn root_cause(mut error: &dyn std::error::Error) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error.to_string()
 }
 
 /// Loopback addresses, which always bypass the proxy.

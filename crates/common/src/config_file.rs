@@ -54,7 +54,11 @@ impl ConfigObject {
                 ..Self::default()
             }),
             Ok(_) => Err("expected a single JSON object".to_owned()),
-            Err(error) => Err(format!("invalid JSON at line {}, column {}", error.line(), error.column())),
+            Err(error) => Err(format!(
+                "invalid JSON at line {}, column {}",
+                error.line(),
+                error.column()
+            )),
         }
     }
 
@@ -120,7 +124,9 @@ impl ConfigObject {
 
     /// Reads an optional JSON object.
     pub fn object(&self, name: &str) -> ConfigResult<Option<Self>> {
-        self.field(name, "an object: {…}", |value| Some(self.nested_object(name, value.as_object()?)))
+        self.field(name, "an object: {…}", |value| {
+            Some(self.nested_object(name, value.as_object()?))
+        })
     }
 
     /// Reads an optional string exactly as it is written. An empty string counts as missing.

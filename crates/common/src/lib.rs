@@ -49,7 +49,9 @@ pub fn closest_match<'c>(name: &str, candidates: impl IntoIterator<Item = &'c st
         (similarity >= EDIT_SIMILARITY_MIN || strsim::jaro_winkler(&name, &lower_case) >= PREFIX_SIMILARITY_MIN)
             .then_some((similarity, candidate))
     });
-    similar.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, candidate)| candidate)
+    similar
+        .max_by(|a, b| a.0.total_cmp(&b.0))
+        .map(|(_, candidate)| candidate)
 }
 
 /// Formats an error followed by all of its causes, e.g. `could not open log: permission denied`.

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::SystemTime;
 
 use cluster::search::TargetSource;
+use common::config_file::{ConfigObject, ConfigResult};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{
     ConnectionConfig, LookupIpStrategy, NameServerConfig, ProtocolConfig, ResolverConfig, ResolverOpts,
@@ -16,7 +17,6 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
-use common::config_file::{ConfigObject, ConfigResult};
 use service::Service;
 use service::counters::DiscoverySource;
 
@@ -60,7 +60,9 @@ impl Dns {
         let query = if hosts.trim().is_empty() {
             DnsQuery::Name { name, port }
         } else if let Some(invalid) = static_addresses.iter().find(|host| !host.contains(':')) {
-            return Err(format!("RQLITE_DISCO_DNS_HOSTS must be a list of host:port, but contains \"{invalid}\""));
+            return Err(format!(
+                "RQLITE_DISCO_DNS_HOSTS must be a list of host:port, but contains \"{invalid}\""
+            ));
         } else {
             DnsQuery::Static(static_addresses)
         };

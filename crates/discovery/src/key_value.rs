@@ -14,9 +14,9 @@ use std::time::{Duration, SystemTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::registry::{KEY_READ_INTERVAL_MAX, KEY_WRITE_INTERVAL, LeaderRecord, Registry};
-use net::BoxFuture;
 use common::config_file::{ConfigObject, ConfigResult, read_file};
 use common::error_chain;
+use net::BoxFuture;
 use outbound::TlsSettings;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::{Deserialize, Serialize};
@@ -193,7 +193,8 @@ impl Consul {
             None => (None, address),
         };
         let is_https = env_bool("CONSUL_HTTP_SSL") == Some(true);
-        let scheme = config.raw_string("scheme")?
+        let scheme = config
+            .raw_string("scheme")?
             .or(url_scheme)
             .unwrap_or_else(|| if is_https { "https" } else { "http" }.to_owned());
         if !["http", "https"].contains(&scheme.as_str()) {
@@ -315,12 +316,18 @@ fn load_consul_tls(config: &ConfigObject) -> ConfigResult<TlsSettings> {
     let read_pem = |name: &str, variable: &str| {
         let path = field_or_env(config, &format!("{name}_file"), variable)?;
         match config.raw_string(&format!("{name}_pem"))? {
-            Some(text) => STANDARD.decode(text).map(Some).map_err(|_| format!("`{name}_pem` must be base64-encoded")),
+            Some(text) => STANDARD
+                .decode(text)
+                .map(Some)
+                .map_err(|_| format!("`{name}_pem` must be base64-encoded")),
             None => path.as_deref().map(read_file).transpose(),
         }
     };
     let mut authorities = Vec::from_iter(read_pem("ca", "CONSUL_CACERT")?);
-    if let (true, Some(dir)) = (authorities.is_empty(), field_or_env(config, "ca_path", "CONSUL_CAPATH")?) {
+    if let (true, Some(dir)) = (
+        authorities.is_empty(),
+        field_or_env(config, "ca_path", "CONSUL_CAPATH")?,
+    ) {
         let unreadable = |error| format!("could not read {dir}: {error}");
         for entry in std::fs::read_dir(&dir).map_err(unreadable)? {
             let path = entry.map_err(unreadable)?.path();
@@ -351,7 +358,9 @@ impl Etcd {
     pub(crate) fn new(config: Option<&ConfigObject>) -> ConfigResult<Self> {
         let default = ConfigObject::parse(DEFAULT_ETCD_CONFIG)?;
         let config = config.unwrap_or(&default);
-        let addresses = config.field("endpoints", "an array of strings", |list| Vec::<String>::deserialize(list).ok())?;
+        let addresses = config.field("endpoints", "an array of strings", |list| {
+            Vec::<String>::deserialize(list).ok()
+        })?;
         let addresses = addresses.filter(|addresses| !addresses.is_empty());
         let addresses = addresses.ok_or("`endpoints` is missing; list the etcd servers, e.g. [\"host:2379\"]")?;
         let tls = config.object("TLS")?.or(config.object("tls")?);

@@ -83,13 +83,20 @@ pub fn open(options: &DiscoveryOptions, service: &Service) -> Result<DiscoveryBa
 
 fn open_backend(options: &DiscoveryOptions, service: &Service) -> ConfigResult<DiscoveryBackend> {
     let text = config_file::expand(&read_config(&options.config)?);
-    let config = (!text.trim().is_empty()).then(|| ConfigObject::parse(&text)).transpose()?;
+    let config = (!text.trim().is_empty())
+        .then(|| ConfigObject::parse(&text))
+        .transpose()?;
     let empty = ConfigObject::default();
     let fields = config.as_ref().unwrap_or(&empty);
     let backend = match options.mode {
         DiscoveryMode::Dns => {
             let hosts = std::env::var("RQLITE_DISCO_DNS_HOSTS").unwrap_or_default();
-            DiscoveryBackend::Targets(Arc::new(Dns::from_address_records(fields, options.port, &hosts, service)?))
+            DiscoveryBackend::Targets(Arc::new(Dns::from_address_records(
+                fields,
+                options.port,
+                &hosts,
+                service,
+            )?))
         }
         DiscoveryMode::DnsSrv => DiscoveryBackend::Targets(Arc::new(Dns::from_srv_records(fields, service)?)),
         DiscoveryMode::Consul => key_value::open(Consul::new(fields)?, &options.key, service),
@@ -107,4 +114,3 @@ fn read_config(config: &str) -> ConfigResult<String> {
         Err(error) => Err(format!("could not read {config}: {error}")),
     }
 }
-

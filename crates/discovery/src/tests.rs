@@ -88,7 +88,11 @@ fn config_errors_describe_the_problem_without_leaking_secrets() {
         ),
         (DiscoveryMode::Etcd, "{}", "`endpoints` is missing"),
         (DiscoveryMode::Dns, "/no/such/file", "read /no/such/file"),
-        (DiscoveryMode::Dns, r#"{"name":"a""#, "invalid JSON at line 1, column 11"),
+        (
+            DiscoveryMode::Dns,
+            r#"{"name":"a""#,
+            "invalid JSON at line 1, column 11",
+        ),
         (
             DiscoveryMode::Dns,
             r#"{"server":"ns.test"}"#,

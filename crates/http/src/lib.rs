@@ -38,7 +38,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use crate::endpoint::debug::MetricsHistory;
 use crate::live::LiveQueries;
 
-
 #[cfg(test)]
 mod tests;
 

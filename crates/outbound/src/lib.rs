@@ -48,7 +48,8 @@ impl TlsSettings {
         }
         if let (Some(name), Some(host)) = (&self.server_name, url.host_str()) {
             builder = builder.dns_resolver(FixedHostResolver(host.to_owned()));
-            url.set_host(Some(name)).map_err(|_| format!("invalid TLS server name {name:?}"))?;
+            url.set_host(Some(name))
+                .map_err(|_| format!("invalid TLS server name {name:?}"))?;
         }
         if !self.authorities.is_empty() {
             let authorities = Certificate::from_pem_bundle(&self.authorities.join(&b'\n'));

@@ -8,12 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
-use crate::client::options::{
-    self, ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG,
-    PASSWORD_FILE_FLAG, PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_endpoints,
-};
+use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::client::{
     ApiClient, ClientError, MEMBERS_PATH, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload, parse_members,
 };
@@ -21,35 +16,21 @@ use crate::client::{
 #[cfg(test)]
 mod tests;
 
-const RESTART_FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    flag(
-        "command",
-        None,
-        Some("COMMAND"),
-        "shell command that restarts one node; it receives the environment variables NODE_ID, NODE_HOST, NODE_URL \
-         and NODE_ADDRESS (inter-node address)",
-    ),
-    flag(
-        "timeout",
-        Some('t'),
-        Some("DURATION"),
-        "how long to wait for all nodes to be ready before and after each restart (default: 5m)",
-    ),
-    HOST_FLAG,
-    PORT_FLAG,
-    ALTERNATIVES_FLAG,
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    SCHEME_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-];
+/// Restart all nodes, one at a time, without downtime.
+#[derive(clap::Args)]
+#[command(after_help = "Example: quorlite rolling-restart --command 'ssh $NODE_HOST systemctl restart quorlited'")]
+pub struct RestartArguments {
+    /// Shell command that restarts one node; it receives the environment variables NODE_ID, NODE_HOST, NODE_URL and
+    /// NODE_ADDRESS (inter-node address).
+    #[arg(long)]
+    command: String,
+    /// How long to wait for all nodes to be ready before and after each restart.
+    #[arg(short, long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
+    timeout: Duration,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
 
-/// Default for `--timeout`.
-const READY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `quorlite rolling-restart`, which restarts the nodes one at a time while the cluster stays available.
@@ -64,32 +45,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// Fails if the command line is invalid, if the restart command fails, or if a node does not become ready within the
 /// timeout. The remaining nodes are then not restarted.
-pub fn run_rolling_restart_command(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = CliArgs::parse(RESTART_FLAGS, args)?;
-    arguments.reject_duplicates()?;
-    if arguments.is_set("help") {
-        print_line(&format!(
-            "usage: quorlite rolling-restart [options] --command 'ssh $NODE_HOST systemctl restart quorlited'\n\n{}",
-            format_help(RESTART_FLAGS).trim_end()
-        ))?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let (Some(command), []) = (arguments.value("command"), arguments.positional.as_slice()) else {
-        let text =
-            "rolling-restart: --command is required, e.g. --command 'ssh $NODE_HOST systemctl restart quorlited'";
-        return Err(Error::Usage(text.to_owned()).into());
-    };
-    let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
+pub fn run_rolling_restart_command(arguments: &RestartArguments) -> anyhow::Result<ExitCode> {
+    let settings = arguments.connection.resolve()?;
+    let endpoints = &settings.endpoints;
     let urls = endpoints
         .hosts
         .iter()
         .map(|host| format!("{}://{host}", endpoints.scheme.name()));
     let mut cluster = RollingRestart {
         urls: urls.collect(),
-        client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
-        timeout: arguments.duration("timeout")?.unwrap_or(READY_TIMEOUT_DEFAULT),
+        client: ApiClient::new(settings)?,
+        timeout: arguments.timeout,
     };
-    cluster.restart_all_nodes(command)?;
+    cluster.restart_all_nodes(&arguments.command)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -301,24 +269,23 @@ fn print_line(text: &str) -> anyhow::Result<()> {
     Ok(writeln!(std::io::stdout(), "{text}")?)
 }
 
-const SETTINGS_FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    HOST_FLAG,
-    PORT_FLAG,
-    ALTERNATIVES_FLAG,
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    SCHEME_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-];
-
-const SETTINGS_USAGE: &str = "usage: quorlite settings [options]                          show the cluster settings\n       \
-     quorlite settings [options] set foreign_keys=on|off  enforce foreign keys on all nodes\n       \
-     quorlite settings [options] set auto_backups=on|off  enable or disable automatic backups\n       \
-     quorlite settings [options] set changes=on|off       capture row changes (docs/guides/change-data-capture.md)\n";
+/// Show or change the cluster settings.
+#[derive(clap::Args)]
+#[command(
+    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off]",
+    after_help = "Settings:
+  foreign_keys  enforce foreign keys on all nodes
+  auto_backups  take automatic backups
+  changes       capture row changes (docs/guides/change-data-capture.md)"
+)]
+pub struct SettingsArguments {
+    #[arg(hide = true, value_parser = ["set"], requires = "change")]
+    action: Option<String>,
+    #[arg(hide = true, value_name = "NAME=on|off", value_parser = parse_setting)]
+    change: Option<(&'static str, bool)>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
 
 /// Names of the cluster settings that `quorlite settings` can show and change.
 const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
@@ -327,22 +294,9 @@ const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
 const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragma_foreign_key_check GROUP BY 1"]"#;
 
 /// Runs `quorlite settings`, which shows the settings of a running cluster or changes one.
-pub fn run_settings_command(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = CliArgs::parse(SETTINGS_FLAGS, args)?;
-    arguments.reject_duplicates()?;
-    if arguments.is_set("help") {
-        print_line(&format!("{SETTINGS_USAGE}\n{}", format_help(SETTINGS_FLAGS).trim_end()))?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let args: Vec<&str> = arguments.positional.iter().map(String::as_str).collect();
-    let change = match args.as_slice() {
-        [] => None,
-        ["set", assignment] => Some(parse_setting(assignment)?),
-        _ => return Err(Error::Usage(SETTINGS_USAGE.to_owned()).into()),
-    };
-    let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let client = ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?;
-    let Some((name, on)) = change else {
+pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<ExitCode> {
+    let client = ApiClient::new(arguments.connection.resolve()?)?;
+    let Some((name, on)) = arguments.change else {
         let current = client
             .send(&OutgoingRequest::get("quorlite/settings"))?
             .error_for_status()?
@@ -375,22 +329,12 @@ fn format_on_off(on: bool) -> &'static str {
 }
 
 /// Parses `NAME=on` or `NAME=off`.
-fn parse_setting(assignment: &str) -> Result<(&'static str, bool), Error> {
-    let unknown = || {
-        Error::Usage(format!(
-            "settings: invalid setting {assignment:?}; expected foreign_keys, auto_backups or changes, followed by \
-             =on or =off"
-        ))
-    };
-    let (name, value) = assignment.split_once('=').ok_or_else(unknown)?;
-    let name = SETTING_NAMES
-        .into_iter()
-        .find(|known| *known == name)
-        .ok_or_else(unknown)?;
-    match value {
-        "on" | "true" | "1" => Ok((name, true)),
-        "off" | "false" | "0" => Ok((name, false)),
-        _ => Err(unknown()),
+fn parse_setting(assignment: &str) -> Result<(&'static str, bool), &'static str> {
+    let (name, value) = assignment.split_once('=').unwrap_or_default();
+    match (SETTING_NAMES.into_iter().find(|known| *known == name), value) {
+        (Some(name), "on" | "true" | "1") => Ok((name, true)),
+        (Some(name), "off" | "false" | "0") => Ok((name, false)),
+        _ => Err("expected foreign_keys, auto_backups or changes, followed by =on or =off"),
     }
 }
 

@@ -1,397 +1,252 @@
-//! Command-line parsing, and generation of the man page and shell completion scripts.
+//! Command-line options that several subcommands share: node addresses, credentials and TLS.
 //!
-//! Each subcommand declares a table of [`CliFlag`]s. All subcommands use the same syntax:
-//!
-//! ```text
-//! --port 4001   --port=4001   -p 4001   -p4001   -p=4001    a flag with a value
-//! --insecure    --insecure=false   -iv                      boolean flags; short ones can be combined
-//! --                                                        ends the flags
-//! ```
-//!
-//! A value in a separate argument must not start with a dash. The parser stores values as strings, and converts them to
-//! numbers or durations on request.
+//! Without options, the address comes from `RQLITE_HOST`, and the credentials come from `QUORLITE_USER` and
+//! `QUORLITE_PASSWORD`, or from `QUORLITE_TOKEN`.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::io::Write as _;
-use std::process::ExitCode;
+use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::output::OUTPUT_MODE_NAMES;
-use crate::shell::SHELL_FLAGS;
-use crate::shell::commands::COMMANDS;
-use crate::{Error, syntax};
+use clap::builder::{BoolishValueParser, PossibleValuesParser, TypedValueParser as _};
+use clap::{Arg, ArgAction, Args};
+use client::{ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, split_host_port};
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 #[cfg(test)]
-mod tests {
-    mod arguments;
-    mod manual;
+mod tests;
+
+/// How long to wait for a response, unless the subcommand has an option for it.
+const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
+/// The heading in `--help` for the options in this module.
+pub const CONNECTION_HEADING: &str = "Connection options";
+
+/// The command line is invalid in a way that clap cannot detect. Subcommands exit with code 2.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UsageError(pub String);
+
+/// Parses a non-negative duration in Go's syntax (e.g. `1m30s`), or a plain number of seconds.
+pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
+    let parsed = match text.parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+        Err(_) => common::duration::parse(text).filter(|_| !text.starts_with('-')),
+    };
+    parsed.ok_or("expected a number of seconds or a duration such as 500ms or 1m30s")
 }
 
-/// The definition of a command-line flag.
-pub struct CliFlag {
-    /// Long name, without the leading `--`.
-    pub long: &'static str,
-    /// Short name, without the leading `-`.
-    pub short: Option<char>,
-    /// Placeholder for the value in the help text, e.g. `FILE`. `None` for a boolean flag.
-    pub value: Option<&'static str>,
-    /// One-line description.
-    pub help: &'static str,
+/// Lets a boolean flag take an optional value, as in `--insecure=false`, which rqlite's tools accept.
+pub fn allow_boolean_value(flag: Arg) -> Arg {
+    flag.action(ArgAction::Set)
+        .value_parser(BoolishValueParser::new())
+        .value_name("BOOL")
+        .num_args(0..=1)
+        .require_equals(true)
+        .default_value("false")
+        .default_missing_value("true")
+        .hide_default_value(true)
+        .hide_possible_values(true)
 }
 
-/// A parsed command line.
-#[derive(Debug, Default)]
-pub struct CliArgs {
-    /// Positional arguments, in order.
-    pub positional: Vec<String>,
-    values: BTreeMap<&'static str, Vec<String>>,
+/// Which nodes to connect to, and how.
+#[derive(Args)]
+#[command(next_help_heading = CONNECTION_HEADING)]
+pub struct ConnectionArguments {
+    /// Node to connect to (default: 127.0.0.1); additional hosts are used for failover.
+    #[arg(short = 'H', long, value_name = "HOST[:PORT],…")]
+    host: Option<String>,
+    /// HTTP port of the node (default: 4001).
+    #[arg(short, long)]
+    port: Option<u16>,
+    /// Additional nodes to try if a node is unreachable.
+    #[arg(short, long, value_name = "HOST:PORT,…")]
+    alternatives: Option<String>,
+    /// URL scheme (default: http).
+    #[arg(short, long, value_parser = PossibleValuesParser::new(["http", "https"]).map(|name| match name.as_str() {
+        "https" => Scheme::Https,
+        _ => Scheme::Http,
+    }))]
+    scheme: Option<Scheme>,
+    #[command(flatten)]
+    security: SecurityArguments,
 }
 
-impl CliArgs {
-    /// Parses `args` using the flag definitions in `table`. If a flag is repeated, [`CliArgs::value`] returns its last
-    /// value, and [`CliArgs::values_of`] returns every value.
+impl ConnectionArguments {
+    /// Combines the options with the environment. May prompt for a password.
+    pub fn resolve(&self) -> Result<ClientSettings, UsageError> {
+        self.security.resolve(self.endpoints(env_var("RQLITE_HOST"))?)
+    }
+
+    /// Determines the node addresses. Uses `rqlite_host`, the value of `RQLITE_HOST`, only if no option sets the host,
+    /// port or scheme.
+    fn endpoints(&self, rqlite_host: Option<String>) -> Result<Endpoints, UsageError> {
+        let hosts = self.host.as_deref().unwrap_or("127.0.0.1");
+        let invalid = |reason: &str| UsageError(format!("--host {hosts}: {reason}"));
+        let mut endpoints = match (self.port, self.scheme, rqlite_host) {
+            (None, None, Some(text)) if self.host.is_none() => parse_endpoints("RQLITE_HOST", &text)?,
+            (None, None, _) if hosts.contains("//") => parse_endpoints("--host", hosts)?,
+            _ if hosts.contains("//") => return Err(invalid("a URL cannot be combined with --scheme or --port")),
+            (port, scheme, _) => {
+                let (first, others) = hosts.split_once(',').unwrap_or((hosts, ""));
+                let (host, host_port) = split_host_port(first).map_err(invalid)?;
+                if host_port.is_some() && port.is_some() && host_port != port {
+                    return Err(invalid("the port conflicts with --port"));
+                }
+                let port = port.unwrap_or(PORT_DEFAULT);
+                let mut endpoints = Endpoints::new(scheme.unwrap_or(Scheme::Http), host, host_port.unwrap_or(port));
+                endpoints.add_hosts(others, port);
+                endpoints
+            }
+        };
+        endpoints.add_hosts(self.alternatives.as_deref().unwrap_or_default(), PORT_DEFAULT);
+        Ok(endpoints)
+    }
+}
+
+/// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
+pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError> {
+    Endpoints::parse(text).map_err(|reason| UsageError(format!("{source}={text}: {reason}")))
+}
+
+/// Credentials and TLS options.
+#[derive(Args)]
+#[command(mut_arg("insecure", allow_boolean_value))]
+pub struct SecurityArguments {
+    #[command(flatten)]
+    credentials: CredentialArguments,
+    /// Do not verify the server's certificate.
+    #[arg(short, long)]
+    insecure: bool,
+    /// Path to the CA certificate used to verify the server.
+    #[arg(short, long, value_name = "FILE")]
+    ca_cert: Option<PathBuf>,
+    /// Path to the client certificate for mutual TLS.
+    #[arg(short = 'd', long, value_name = "FILE")]
+    client_cert: Option<PathBuf>,
+    /// Path to the client's private key.
+    #[arg(short = 'k', long, value_name = "FILE")]
+    client_key: Option<PathBuf>,
+}
+
+impl SecurityArguments {
+    /// Returns the settings for connecting to `endpoints`. May prompt for a password.
+    pub fn resolve(&self, endpoints: Endpoints) -> Result<ClientSettings, UsageError> {
+        Ok(ClientSettings {
+            endpoints,
+            credentials: self.credentials.resolve()?,
+            timeout: HTTP_TIMEOUT_DEFAULT,
+            tls: ClientTlsOptions {
+                is_insecure: self.insecure,
+                ca_cert: self.ca_cert.clone(),
+                client_cert: self.client_cert.clone(),
+                client_key: self.client_key.clone(),
+            },
+        })
+    }
+}
+
+/// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.
+#[derive(Args, Clone)]
+pub struct CredentialArguments {
+    /// User name, optionally with a password; a password on the command line is visible to other users in ps output,
+    /// so prefer --password-file, QUORLITE_PASSWORD or the password prompt.
+    #[arg(short, long, value_name = "NAME[:PASSWORD]")]
+    user: Option<String>,
+    /// Read the password for --user from FILE.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Authenticate with the API token in FILE instead of a password; you can also set QUORLITE_TOKEN.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "password_file"])]
+    token_file: Option<PathBuf>,
+}
+
+impl CredentialArguments {
+    /// Returns the credentials, if any are configured. Options take precedence over environment variables.
+    ///
+    /// The password comes from the first of these that is available: a user given as `NAME:PASSWORD`,
+    /// `--password-file`, `QUORLITE_PASSWORD`, or a terminal prompt.
     ///
     /// # Errors
     ///
-    /// [`Error::Usage`] for an unknown flag or a missing value.
-    pub fn parse(table: &'static [CliFlag], args: &[String]) -> Result<CliArgs, Error> {
-        let mut parsed = CliArgs::default();
-        let mut rest = args.iter().map(String::as_str);
-        while let Some(arg) = rest.next() {
-            if arg == "--" {
-                parsed.positional.extend(rest.by_ref().map(str::to_owned));
-            } else if let Some(long) = arg.strip_prefix("--") {
-                parsed.parse_long_flag(table, long, &mut rest)?;
-            } else if let Some(letters) = arg.strip_prefix('-').filter(|letters| !letters.is_empty()) {
-                parsed.parse_short_flags(table, letters, &mut rest)?;
-            } else {
-                parsed.positional.push(arg.to_owned());
+    /// Fails if a secret is missing, cannot be read, or is given twice.
+    pub fn resolve(&self) -> Result<Option<Credentials>, UsageError> {
+        self.resolve_with(env_var, prompt_password).map_err(UsageError)
+    }
+
+    fn resolve_with(
+        &self,
+        env_var: impl Fn(&str) -> Option<String>,
+        prompt: impl FnOnce(&str) -> io::Result<Option<String>>,
+    ) -> Result<Option<Credentials>, String> {
+        if let Some(path) = &self.token_file {
+            return parse_token(&read_secret("--token-file", path)?).map(Some);
+        }
+        let login = match (&self.user, env_var("QUORLITE_USER"), env_var("QUORLITE_TOKEN")) {
+            (Some(user), ..) if user.matches(':').count() > 1 => {
+                let hint = "use --password-file for a password that contains a colon";
+                return Err(format!("--user: expected NAME:PASSWORD with one colon; {hint}"));
             }
-        }
-        Ok(parsed)
-    }
-
-    /// Fails if any flag was given more than once. The shell, `quorlite bench` and `rqbench` skip this check and use
-    /// the last value, as rqlite's tools do.
-    pub fn reject_duplicates(&self) -> Result<(), Error> {
-        match self.values.iter().find(|(_, values)| values.len() > 1) {
-            Some((flag, _)) => Err(Error::Usage(format!("option --{flag} was given more than once"))),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns the last value of `flag`, if any.
-    pub fn value(&self, flag: &str) -> Option<&str> {
-        self.values_of(flag).last().map(String::as_str)
-    }
-
-    /// Returns all values of `flag`, in order.
-    pub fn values_of(&self, flag: &str) -> &[String] {
-        self.values.get(flag).map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns whether the boolean `flag` was given with any value other than `false`.
-    pub fn is_set(&self, flag: &str) -> bool {
-        self.value(flag).is_some_and(|value| value != "false")
-    }
-
-    /// Parses the value of `flag` as a number. Returns `None` if the flag was not given, and fails if the value is
-    /// malformed or out of range for `T`.
-    pub fn number<T: std::str::FromStr>(&self, flag: &str) -> Result<Option<T>, Error> {
-        let Some(text) = self.value(flag) else {
-            return Ok(None);
-        };
-        text.parse()
-            .map(Some)
-            .map_err(|_| Error::Usage(format!("--{flag}: invalid or out-of-range number {text:?}")))
-    }
-
-    /// Parses the value of `flag` as a Go duration (`1m30s`, `250ms`) or a number of seconds.
-    pub fn duration(&self, flag: &str) -> Result<Option<Duration>, Error> {
-        let Some(text) = self.value(flag) else {
-            return Ok(None);
-        };
-        parse_duration(text)
-            .map(Some)
-            .ok_or_else(|| Error::Usage(format!("--{flag}: invalid duration {text:?}")))
-    }
-
-    fn parse_long_flag<'a>(
-        &mut self,
-        table: &'static [CliFlag],
-        word: &str,
-        rest: &mut impl Iterator<Item = &'a str>,
-    ) -> Result<(), Error> {
-        let (name, value) = match word.split_once('=') {
-            Some((name, value)) => (name, Some(value)),
-            None => (word, None),
-        };
-        let flag = table
-            .iter()
-            .find(|flag| flag.long == name)
-            .ok_or_else(|| undefined_long_flag_error(table, name))?;
-        self.store_value(flag, value, rest)
-    }
-
-    fn parse_short_flags<'a>(
-        &mut self,
-        table: &'static [CliFlag],
-        letters: &str,
-        rest: &mut impl Iterator<Item = &'a str>,
-    ) -> Result<(), Error> {
-        let mut tail = letters;
-        while let Some(letter) = tail.chars().next() {
-            tail = &tail[letter.len_utf8()..];
-            let flag = table.iter().find(|flag| flag.short == Some(letter));
-            let flag = flag.ok_or_else(|| undefined_flag_error(&format!("-{letter}")))?;
-            let attached = tail
-                .strip_prefix('=')
-                .or((flag.value.is_some() && !tail.is_empty()).then_some(tail));
-            // If the flag has a value, the rest of the argument is that value, so there are no more flags to parse.
-            // Only a boolean flag can be followed by more flag letters, as in `-iv`.
-            let consumes_rest = attached.is_some() || flag.value.is_some();
-            self.store_value(flag, attached, rest)?;
-            if consumes_rest {
-                break;
+            (Some(user), ..) => user.clone(),
+            (None, Some(_), Some(_)) => return Err("set either QUORLITE_USER or QUORLITE_TOKEN, not both".to_owned()),
+            (None, Some(user), None) => user,
+            (None, None, _) if self.password_file.is_some() => {
+                return Err("--password-file requires --user NAME".to_owned());
             }
+            (None, None, token) => return token.as_deref().map(parse_token).transpose(),
+        };
+        let (user, password) = match (login.split_once(':'), &self.password_file, env_var("QUORLITE_PASSWORD")) {
+            (Some((user, _)), Some(_), _) => {
+                return Err(format!(
+                    "the password for {user} was given twice; use either NAME:PASSWORD or --password-file"
+                ));
+            }
+            (Some((user, password)), None, _) => (user.to_owned(), password.to_owned()),
+            (None, Some(path), _) => (login, read_secret("--password-file", path)?),
+            (None, None, Some(password)) => (login, password),
+            (None, None, None) => {
+                let entered = prompt(&login).map_err(|error| format!("could not read the password: {error}"))?;
+                let missing = format!("no password for user {login}; set QUORLITE_PASSWORD or use --password-file");
+                (login, entered.ok_or(missing)?)
+            }
+        };
+        Ok(Some(Credentials::Password { user, password }))
+    }
+}
+
+fn parse_token(text: &str) -> Result<Credentials, String> {
+    match text.trim() {
+        token if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) => {
+            Ok(Credentials::Token(token.to_owned()))
         }
-        Ok(())
-    }
-
-    /// Stores the value of `flag`. `attached` is a value from the same argument as the flag, e.g. `4001` in `-p4001`.
-    /// Without an attached value, a non-boolean flag consumes the next argument in `rest`.
-    fn store_value<'a>(
-        &mut self,
-        flag: &'static CliFlag,
-        attached: Option<&str>,
-        rest: &mut impl Iterator<Item = &'a str>,
-    ) -> Result<(), Error> {
-        let value = match (attached, flag.value) {
-            (Some(value), _) => value,
-            (None, None) => "true",
-            (None, Some(_)) => rest
-                .next()
-                .filter(|value| !value.starts_with('-'))
-                .ok_or_else(|| Error::Usage(format!("option --{} requires a value", flag.long)))?,
-        };
-        self.values.entry(flag.long).or_default().push(value.to_owned());
-        Ok(())
+        _ => Err("invalid API token; expected only the token that `quorlited token` printed".to_owned()),
     }
 }
 
-/// Formats the help text, one line per flag.
-pub fn format_help(table: &[CliFlag]) -> String {
-    let mut text = String::new();
-    for flag in table {
-        let short = flag
-            .short
-            .map_or_else(|| "    ".to_owned(), |letter| format!("-{letter}, "));
-        let name = match flag.value {
-            Some(value) => format!("{short}--{} {value}", flag.long),
-            None => format!("{short}--{}", flag.long),
-        };
-        let _ = writeln!(text, "  {name:32} {}", flag.help);
-    }
-    text
+/// Reads a file, and removes the trailing newline that editors and `echo` add.
+fn read_secret(option: &str, path: &Path) -> Result<String, String> {
+    let text = std::fs::read_to_string(path).map_err(|error| format!("{option} {}: {error}", path.display()))?;
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-fn undefined_long_flag_error(table: &[CliFlag], name: &str) -> Error {
-    let nearest = common::closest_match(name, table.iter().map(|flag| flag.long));
-    let hint = nearest
-        .map(|nearest| format!(": did you mean --{nearest}?"))
-        .unwrap_or_default();
-    undefined_flag_error(&format!("--{name}{hint}"))
+/// Prompts for a password with echo disabled. Returns `None` if stdin is not a terminal.
+fn prompt_password(name: &str) -> io::Result<Option<String>> {
+    let stdin = io::stdin();
+    if !stdin.is_terminal() {
+        return Ok(None);
+    }
+    write!(io::stderr(), "Password for {name}:\x20")?;
+    let original = tcgetattr(&stdin)?;
+    let mut no_echo = original.clone();
+    no_echo.local_modes.remove(LocalModes::ECHO);
+    tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
+    let mut line = String::new();
+    let read = stdin.lock().read_line(&mut line);
+    tcsetattr(&stdin, OptionalActions::Flush, &original)?;
+    writeln!(io::stderr())?;
+    read.map(|_| Some(line.trim_end_matches(['\r', '\n']).to_owned()))
 }
 
-fn undefined_flag_error(flag: &str) -> Error {
-    Error::Usage(format!("undefined option {flag}"))
-}
-
-/// Parses a non-negative duration in Go's syntax (e.g. `1m30s`), or a plain number of seconds. Returns `None` if `text`
-/// is neither.
-pub fn parse_duration(text: &str) -> Option<Duration> {
-    if let Ok(seconds) = text.parse::<f64>() {
-        return Duration::try_from_secs_f64(seconds).ok();
-    }
-    let mut total = Duration::ZERO;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let unit_end = rest[digits..]
-            .find(|c: char| c.is_ascii_digit())
-            .map_or(rest.len(), |at| digits + at);
-        let number: f64 = rest[..digits].parse().ok()?;
-        let unit = match &rest[digits..unit_end] {
-            "ns" => 1e-9,
-            "us" | "µs" | "μs" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => return None,
-        };
-        total += Duration::try_from_secs_f64(number * unit).ok()?;
-        rest = &rest[unit_end..];
-    }
-    (!text.is_empty()).then_some(total)
-}
-
-/// Runs `quorlite generate`, which prints the man page or a completion script. Both are generated from the shell's flag
-/// and dot command tables.
-pub fn run_generate_command(args: &[String]) -> anyhow::Result<ExitCode> {
-    let text = match args.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["man"] => generate_man_page(),
-        ["bash"] => generate_bash_completion(),
-        ["zsh"] => generate_zsh_completion(),
-        ["fish"] => generate_fish_completion(),
-        _ => return Err(Error::Usage("usage: quorlite generate man | bash | zsh | fish".to_owned()).into()),
-    };
-    std::io::stdout().write_all(text.as_bytes())?;
-    Ok(ExitCode::SUCCESS)
-}
-
-fn generate_man_page() -> String {
-    let mut text = format!(
-        ".TH QUORLITE 1 \"\" \"quorlite {}\" \"User Commands\"\n\
-         .SH NAME\nquorlite \\- shell for Quorlite and rqlite clusters\n\
-         .SH SYNOPSIS\n.B quorlite\n[\\fIOPTIONS\\fR]\n.br\n.B quorlite bench\n\\fIWORKLOAD\\fR [\\fIOPTIONS\\fR]\n\
-         .br\n.B quorlite migrate\n[status] [\\fIOPTIONS\\fR] \\fIDIRECTORY\\fR\n\
-         .br\n.B quorlite proxy\n[\\fIOPTIONS\\fR]\n\
-         .br\n.B quorlite rolling\\-restart\n[\\fIOPTIONS\\fR]\n\
-         .br\n.B quorlite run\n[\\fIOPTIONS\\fR] \\-\\- \\fICOMMAND\\fR\n\
-         .br\n.B quorlite settings\n[\\fIOPTIONS\\fR] [set \\fINAME\\fR=\\fIVALUE\\fR]\n\
-         .SH DESCRIPTION\nRuns SQL and dot commands against a node. A statement ends with a semicolon. \
-         A script stops at its first error and exits with 1.\n.SH OPTIONS\n",
-        env!("CARGO_PKG_VERSION")
-    );
-    for flag in SHELL_FLAGS {
-        let short = flag.short.map(|letter| format!("\\-{letter}, ")).unwrap_or_default();
-        let value = flag.value.map(|value| format!(" \\fI{value}\\fR")).unwrap_or_default();
-        let long = flag.long.replace('-', "\\-");
-        let _ = writeln!(
-            text,
-            ".TP\n\\fB{short}\\-\\-{long}\\fR{value}\n{}",
-            escape_roff(flag.help)
-        );
-    }
-    text.push_str(".SH COMMANDS\n");
-    for command in COMMANDS {
-        let (name, arguments) = (command.name, command.arguments);
-        let _ = writeln!(
-            text,
-            ".TP\n\\fB\\&{name}\\fR {}\n{}",
-            escape_roff(arguments),
-            escape_roff(command.help)
-        );
-    }
-    text.push_str(
-        ".SH ENVIRONMENT\n\
-         .TP\n\
-         \\fBRQLITE_HOST\\fR\n\
-         [[SCHEME:]//]HOST[:PORT] of the node, unless set by a flag\n\
-         .TP\n\
-         \\fBQUORLITE_USER\\fR, \\fBQUORLITE_PASSWORD\\fR\n\
-         default user name and password\n\
-         .TP\n\
-         \\fBRQLITE_HISTFILESIZE\\fR\n\
-         number of entries to keep in ~/.rqlite_history (default 100); 0 disables the file\n\
-         .TP\n\
-         \\fBHTTP_PROXY\\fR, \\fBHTTPS_PROXY\\fR, \\fBNO_PROXY\\fR\n\
-         proxy settings\n\
-         .TP\n\
-         \\fBPAGER\\fR, \\fBEDITOR\\fR\n\
-         pager for long results, and editor for .edit\n",
-    );
-    text
-}
-
-/// Escapes text for the man page. roff treats a line that starts with a dot or an apostrophe as a directive.
-fn escape_roff(text: &str) -> String {
-    let text = text.replace('\\', "\\e").replace('-', "\\-");
-    if text.starts_with(['.', '\'']) {
-        format!("\\&{text}")
-    } else {
-        text
-    }
-}
-
-/// Returns the possible values of `flag` for shell completion, separated by spaces. Returns `None` if the flag does not
-/// have a fixed set of values.
-fn value_choices(flag: &CliFlag) -> Option<String> {
-    match flag.value? {
-        "MODE" => Some(OUTPUT_MODE_NAMES.join(" ")),
-        "SCHEME" => Some("http https".to_owned()),
-        _ => None,
-    }
-}
-
-fn generate_bash_completion() -> String {
-    let flags: Vec<String> = SHELL_FLAGS.iter().map(|flag| format!("--{}", flag.long)).collect();
-    let mut cases = String::new();
-    for flag in SHELL_FLAGS {
-        let completion = match (value_choices(flag), flag.value) {
-            (Some(choices), _) => format!("compgen -W '{choices}' -- \"$word\""),
-            (None, Some("FILE")) => "compgen -f -- \"$word\"".to_owned(),
-            (None, Some(_)) => "true".to_owned(),
-            (None, None) => continue,
-        };
-        let short = flag.short.map(|letter| format!("|-{letter}")).unwrap_or_default();
-        let _ = writeln!(
-            cases,
-            "    --{}{short}) COMPREPLY=($({completion})); return ;;",
-            flag.long
-        );
-    }
-    format!(
-        "_quorlite() {{\n  local word=${{COMP_WORDS[COMP_CWORD]}}\n  case ${{COMP_WORDS[COMP_CWORD-1]}} in\n{cases}  esac\n  \
-         COMPREPLY=($(compgen -W 'bench generate migrate proxy rolling-restart run settings {}' -- \"$word\"))\n}}\ncomplete -F _quorlite quorlite rqlite\n",
-        flags.join(" ")
-    )
-}
-
-fn generate_zsh_completion() -> String {
-    let mut text = "#compdef quorlite rqlite\n_arguments \\\n".to_owned();
-    for flag in SHELL_FLAGS {
-        let help = flag.help.replace('\'', "'\\''").replace(':', "\\:");
-        let value = match (value_choices(flag), flag.value) {
-            (Some(choices), Some(value)) => format!(":{value}:({choices})"),
-            (None, Some("FILE")) => ":file:_files".to_owned(),
-            (_, Some(value)) => format!(":{}:", value.replace(':', "\\:")),
-            (_, None) => String::new(),
-        };
-        for name in flag
-            .short
-            .map(|letter| format!("-{letter}"))
-            .into_iter()
-            .chain([format!("--{}", flag.long)])
-        {
-            let _ = writeln!(text, "  '{name}[{help}]{value}' \\");
-        }
-    }
-    text.push_str("  '1:command:(bench generate migrate proxy rolling-restart run settings)'\n");
-    text
-}
-
-fn generate_fish_completion() -> String {
-    let mut text = String::new();
-    for flag in SHELL_FLAGS {
-        let short = flag.short.map(|letter| format!(" -s {letter}")).unwrap_or_default();
-        let value = match (value_choices(flag), flag.value) {
-            (Some(choices), _) => format!(" -x -a '{choices}'"),
-            (None, Some("FILE")) => " -r -F".to_owned(),
-            (None, Some(_)) => " -x".to_owned(),
-            (None, None) => String::new(),
-        };
-        let help = flag.help.replace('\'', "\\'");
-        let _ = writeln!(
-            text,
-            "complete -c quorlite -f{short} -l {}{value} -d '{help}'",
-            flag.long
-        );
-    }
-    text.push_str(
-        "complete -c quorlite -f -n __fish_use_subcommand -a 'bench generate migrate proxy rolling-restart run settings'\n",
-    );
-    text
+/// Returns the value of an environment variable, or `None` if it is unset or empty.
+pub fn env_var(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }

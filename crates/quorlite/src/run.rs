@@ -9,147 +9,145 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 
-use client::Endpoints;
+use clap::{Args, Subcommand};
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
-use crate::client::options::{
-    CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG, USER_FLAG, flag,
-    parse_client_settings, parse_endpoints,
-};
+use crate::arguments::{CONNECTION_HEADING, SecurityArguments, UsageError, env_var, parse_endpoints};
 
-const FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    flag(
-        "name",
-        None,
-        Some("NAME"),
-        "application name; must be the same on every machine",
-    ),
-    flag(
-        "data",
-        None,
-        Some("DIR"),
-        "directory that contains all of the application's databases and files",
-    ),
-    flag(
-        "exclude",
-        None,
-        Some("PATTERN,…"),
-        "paths in the data directory that are not replicated, e.g. '*.log,/cache'",
-    ),
-    flag(
-        "port",
-        None,
-        Some("PORT"),
-        "port that the application listens on; standby machines forward connections on this port to the active \
-         machine",
-    ),
-    flag(
-        "address",
-        None,
-        Some("HOST[:PORT]"),
-        "address that other machines use to reach the application (default: auto-detected)",
-    ),
-    flag(
-        "nodes",
-        None,
-        Some("[https://]HOST[:PORT],…"),
-        "addresses of one or more cluster nodes (default: 127.0.0.1:4001); the remaining nodes are discovered \
-         automatically",
-    ),
-    flag(
-        "import",
-        None,
-        None,
-        "replace the cluster's files with the changed files in the data directory",
-    ),
-    flag(
-        "discard",
-        None,
-        None,
-        "move the changed files in the data directory to .quorlite/kept-TIME, and use the cluster's files",
-    ),
-    flag(
-        "to",
-        None,
-        Some("MACHINE"),
-        "for move: host name or HOST:PORT of the standby (default: any standby)",
-    ),
-    flag("metrics", None, None, "for status: print Prometheus metrics"),
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-];
+/// Run a SQLite application with automatic failover (experimental).
+#[derive(Args)]
+#[command(
+    subcommand_negates_reqs = true,
+    override_usage = "quorlite run --name <NAME> --data <DIR> [OPTIONS] -- <APPLICATION>...
+       quorlite run <COMMAND> [OPTIONS]",
+    after_help = "Run the same command on each of several machines. Every commit is replicated to the cluster before it
+returns. If the active machine fails, a standby takes over. A crash can lose recent changes to other files; see
+docs/guides/run.md for the exact guarantees.",
+    // The subcommands inherit the connection options.
+    mut_args(|arg| match arg.get_help_heading() {
+        Some(CONNECTION_HEADING) => arg.global(true),
+        _ => arg,
+    })
+)]
+pub struct RunArguments {
+    #[command(subcommand)]
+    operation: Option<Operation>,
+    #[command(flatten)]
+    application: Option<ApplicationArguments>,
+    /// Addresses of one or more cluster nodes (default: 127.0.0.1:4001); the remaining nodes are discovered
+    /// automatically.
+    #[arg(long, value_name = "[https://]HOST[:PORT],…", help_heading = CONNECTION_HEADING)]
+    nodes: Option<String>,
+    #[command(flatten, next_help_heading = CONNECTION_HEADING)]
+    security: SecurityArguments,
+}
 
-const USAGE: &str = "usage: quorlite run --name NAME --data DIR [options] -- COMMAND [ARGUMENT…]\n       \
-     quorlite run status [--metrics] [options]\n       \
-     quorlite run move --name NAME [--to MACHINE] [options]\n       \
-     quorlite run export --name NAME --data DIR [options]\n       \
-     quorlite run remove --name NAME [options]\n\n\
-     EXPERIMENTAL. Runs a SQLite application on one of several machines; use the same command on each. Every\n\
-     commit is replicated to the cluster before it returns. If the active machine fails, a standby takes over.\n\
-     A crash can lose recent changes to other files; see docs/guides/run.md for the exact guarantees.\n\n";
+#[derive(Args)]
+struct ApplicationArguments {
+    /// Application name; must be the same on every machine.
+    #[arg(long)]
+    name: String,
+    /// Directory that contains all of the application's databases and files.
+    #[arg(long, value_name = "DIR")]
+    data: PathBuf,
+    /// Paths in the data directory that are not replicated, e.g. '*.log,/cache'.
+    #[arg(long, value_name = "PATTERN,…", value_delimiter = ',', value_parser = parse_exclude_pattern)]
+    exclude: Vec<String>,
+    /// Port that the application listens on; standby machines forward connections on this port to the active machine.
+    #[arg(long)]
+    port: Option<u16>,
+    /// Address that other machines use to reach the application (default: auto-detected).
+    #[arg(long, value_name = "HOST[:PORT]")]
+    address: Option<String>,
+    /// Replace the cluster's files with the changed files in the data directory.
+    #[arg(long)]
+    import: bool,
+    /// Move the changed files in the data directory to .quorlite/kept-TIME, and use the cluster's files.
+    #[arg(long, conflicts_with = "import")]
+    discard: bool,
+    /// The application's command line, e.g. -- ./notes serve.
+    #[arg(last = true, required = true, value_name = "APPLICATION")]
+    command: Vec<String>,
+}
 
-/// Each subcommand and the flags that it accepts in addition to the connection flags. The empty name runs an
-/// application.
-const SUBCOMMANDS: &[(&str, &[&str])] = &[
-    ("", &["name", "data", "exclude", "port", "address", "import", "discard"]),
-    ("status", &["metrics"]),
-    ("move", &["name", "to"]),
-    ("export", &["name", "data"]),
-    ("remove", &["name"]),
-];
+#[derive(Subcommand)]
+enum Operation {
+    /// List the applications, with their active and standby machines.
+    Status {
+        /// Print Prometheus metrics.
+        #[arg(long)]
+        metrics: bool,
+    },
+    /// Move an application to a standby machine.
+    Move {
+        /// Application name.
+        #[arg(long)]
+        name: String,
+        /// Host name or HOST:PORT of the standby (default: any standby).
+        #[arg(long, value_name = "MACHINE")]
+        to: Option<String>,
+    },
+    /// Copy an application's files from the cluster to a directory.
+    Export {
+        /// Application name.
+        #[arg(long)]
+        name: String,
+        /// Directory to write the files to.
+        #[arg(long, value_name = "DIR")]
+        data: PathBuf,
+    },
+    /// Delete a stopped application's files from the cluster.
+    Remove {
+        /// Application name.
+        #[arg(long)]
+        name: String,
+    },
+}
 
-/// Runs `quorlite run` with the arguments that follow the subcommand name.
+fn parse_exclude_pattern(pattern: &str) -> Result<String, &'static str> {
+    let is_valid = pattern.contains(|c| !matches!(c, '/' | '.')) && !pattern.contains("../");
+    is_valid
+        .then(|| pattern.to_owned())
+        .ok_or("name a path inside the data directory")
+}
+
+/// Runs `quorlite run`.
 ///
 /// # Errors
 ///
 /// Fails if the command line is invalid, or if the application's databases cannot be replicated safely.
 #[cfg(target_os = "linux")]
-pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
-    if let [first, descriptor, _, command @ ..] = args
-        && first == run::GUARD_FLAG
-    {
-        run::guard(descriptor, command)?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let arguments = CliArgs::parse(FLAGS, args)?;
-    arguments.reject_duplicates()?;
-    if arguments.is_set("help") {
-        std::io::stdout().write_all(format!("{USAGE}{}", format_help(FLAGS)).as_bytes())?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    // A word after `--` is the application's command, even if it is named like a subcommand.
-    let subcommand = match &arguments.positional[..] {
-        [word] if !args.iter().any(|arg| arg == "--") => SUBCOMMANDS.iter().find(|(name, _)| name == word),
-        _ => None,
+pub fn main(arguments: RunArguments) -> anyhow::Result<ExitCode> {
+    let endpoints = match (&arguments.nodes, env_var("RQLITE_HOST")) {
+        (None, Some(text)) => parse_endpoints("RQLITE_HOST", &text)?,
+        (nodes, _) => parse_endpoints("--nodes", nodes.as_deref().unwrap_or("127.0.0.1"))?,
     };
-    let (subcommand, allowed) = subcommand.unwrap_or(&SUBCOMMANDS[0]);
-    let mut flags = SUBCOMMANDS.iter().flat_map(|(_, flags)| *flags);
-    if let Some(flag) = flags.find(|flag| arguments.value(flag).is_some() && !allowed.contains(flag)) {
-        return Err(Error::Usage(format!(
-            "run: --{flag} does not apply to this command\n\n{}",
-            USAGE.trim_end()
-        ))
-        .into());
-    }
-    let (access, name) = (build_cluster_access(&arguments)?, || required_value(&arguments, "name"));
-    let output = match *subcommand {
-        "status" if arguments.is_set("metrics") => run::status(&access, run::StatusFormat::Metrics)?,
-        "status" => run::status(&access, run::StatusFormat::Text)?,
-        "move" => run::move_application(&access, name()?, arguments.value("to"))?,
-        "export" => run::export_application(&access, name()?, required_value(&arguments, "data")?.as_ref())?,
-        "remove" => run::remove_application(&access, name()?)?,
-        _ => {
-            let code = run::run(&access, &parse_options(&arguments)?)?;
-            return Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)));
+    let access = run::ClusterAccess::new(arguments.security.resolve(endpoints)?);
+    let output = match (arguments.operation, arguments.application) {
+        (Some(Operation::Status { metrics: true }), None) => run::status(&access, run::StatusFormat::Metrics)?,
+        (Some(Operation::Status { metrics: false }), None) => run::status(&access, run::StatusFormat::Text)?,
+        (Some(Operation::Move { name, to }), None) => run::move_application(&access, &name, to.as_deref())?,
+        (Some(Operation::Export { name, data }), None) => run::export_application(&access, &name, &data)?,
+        (Some(Operation::Remove { name }), None) => run::remove_application(&access, &name)?,
+        (None, Some(application)) => {
+            let options = run::RunOptions {
+                name: application.name,
+                dir: application.data,
+                excludes: application.exclude,
+                port: application.port,
+                address: application.address,
+                local_changes: match (application.import, application.discard) {
+                    (true, _) => run::LocalChangePolicy::Import,
+                    (_, true) => run::LocalChangePolicy::Discard,
+                    _ => run::LocalChangePolicy::Cautious,
+                },
+                command: application.command,
+            };
+            return Ok(ExitCode::from(
+                u8::try_from(run::run(&access, &options)?).unwrap_or(u8::MAX),
+            ));
         }
+        _ => return Err(UsageError("run: put the options after the name of the subcommand".to_owned()).into()),
     };
     std::io::stdout().write_all(output.as_bytes())?;
     Ok(ExitCode::SUCCESS)
@@ -157,51 +155,6 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
 
 /// Always fails. `quorlite run` intercepts the application's system calls, which is supported only on Linux.
 #[cfg(not(target_os = "linux"))]
-pub fn main(_: &[String]) -> anyhow::Result<ExitCode> {
-    Err(Error::Usage("run: only supported on Linux".to_owned()).into())
-}
-
-fn required_value<'a>(arguments: &'a CliArgs, flag: &str) -> Result<&'a str, Error> {
-    let missing = || Error::Usage(format!("run: --{flag} is required\n\n{}", USAGE.trim_end()));
-    arguments.value(flag).ok_or_else(missing)
-}
-
-#[cfg(target_os = "linux")]
-fn parse_options(arguments: &CliArgs) -> Result<run::RunOptions, Error> {
-    let patterns = arguments.value("exclude").into_iter().flat_map(|list| list.split(','));
-    let excludes: Vec<String> = patterns.map(str::to_owned).collect();
-    let is_valid = |pattern: &String| pattern.contains(|c| !matches!(c, '/' | '.')) && !pattern.contains("../");
-    if let Some(pattern) = excludes.iter().find(|pattern| !is_valid(pattern)) {
-        let text = format!("run: --exclude: invalid pattern {pattern:?}; name a path inside the data directory");
-        return Err(Error::Usage(text));
-    }
-    if arguments.positional.is_empty() {
-        let text = "run: missing application command; add it after two dashes, e.g. -- ./notes serve";
-        return Err(Error::Usage(text.to_owned()));
-    }
-    Ok(run::RunOptions {
-        name: required_value(arguments, "name")?.to_owned(),
-        dir: PathBuf::from(required_value(arguments, "data")?),
-        excludes,
-        port: arguments.number("port")?,
-        address: arguments.value("address").map(str::to_owned),
-        local_changes: match (arguments.is_set("import"), arguments.is_set("discard")) {
-            (false, false) => run::LocalChangePolicy::Cautious,
-            (true, false) => run::LocalChangePolicy::Import,
-            (false, true) => run::LocalChangePolicy::Discard,
-            (true, true) => return Err(Error::Usage("run: cannot combine --import and --discard".to_owned())),
-        },
-        command: arguments.positional.clone(),
-    })
-}
-
-/// Builds the cluster connection settings from the flags.
-#[cfg(target_os = "linux")]
-fn build_cluster_access(arguments: &CliArgs) -> anyhow::Result<Arc<run::ClusterAccess>> {
-    let endpoints = match arguments.value("nodes") {
-        Some(text) => Endpoints::parse(text).map_err(|reason| Error::Usage(format!("--nodes {text}: {reason}")))?,
-        // Do not pass the arguments, because `--port` is the application's port here.
-        None => parse_endpoints(&CliArgs::default(), std::env::var("RQLITE_HOST").ok().as_deref())?,
-    };
-    Ok(run::ClusterAccess::new(parse_client_settings(arguments, endpoints)?))
+pub fn main(_: RunArguments) -> anyhow::Result<ExitCode> {
+    Err(UsageError("run: only supported on Linux".to_owned()).into())
 }

@@ -1,6 +1,113 @@
 //! Offline subcommands, such as `quorlited check`, which work on files and do not need a running server.
 
 pub mod cert;
-pub mod check;
+mod check;
 pub mod recover;
-pub mod restore;
+mod restore;
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use store::node::is_data_directory;
+
+use crate::process::block_on;
+
+#[cfg(test)]
+mod tests;
+
+/// An offline subcommand and its arguments.
+#[derive(Debug, Parser)]
+#[command(
+    name = "quorlited",
+    bin_name = "quorlited",
+    no_binary_name = true,
+    disable_help_subcommand = true
+)]
+pub enum Command {
+    /// Test a backup configuration, or generate a key for encrypted backups.
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Generate a TLS certificate for each host.
+    #[command(
+        after_help = "The first run also creates a certificate authority (CA) in the directory. Certificates are also valid for
+localhost, and expire after 10 years. Run the command again to renew them or to add hosts."
+    )]
+    Cert {
+        /// Directory for the certificates and keys.
+        directory: PathBuf,
+        /// A DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1.
+        #[arg(required = true)]
+        hosts: Vec<String>,
+    },
+    /// Check a stopped node's identity, Raft log and database for corruption and for consistency with each other.
+    Check(check::CheckArguments),
+    /// Read a password from standard input, and print its hash for the -auth file.
+    Password,
+    /// Make a stopped node the only member of its cluster, after a majority of the voters is permanently lost.
+    Recover(recover::RecoverArguments),
+    /// Restore the database to a point in time, as a new single-node cluster.
+    Restore(restore::RestoreArguments),
+    /// Generate an API token and its hash for the -auth file.
+    Token,
+}
+
+/// A subcommand of `quorlited backup`.
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Test a configuration: write, read and delete a small object for -auto-backup, or check that the backup exists
+    /// for -auto-restore.
+    Check {
+        /// The -auto-backup or -auto-restore configuration file.
+        file: PathBuf,
+    },
+    /// Generate a key for encrypted backups; set "key_file" in the backup configuration to its path.
+    Key {
+        /// The file to create.
+        file: PathBuf,
+    },
+}
+
+impl Command {
+    /// Parses the arguments after the program name. Returns `None` if they should start a server instead.
+    ///
+    /// An existing data directory takes precedence over a subcommand with the same name. For example, `quorlited check`
+    /// starts a node if `./check` is a data directory.
+    pub fn from_args(args: &[String]) -> Option<Result<Self, clap::Error>> {
+        let name = args.first().filter(|name| Self::has_subcommand(name))?;
+        if args.len() == 1 && is_data_directory(Path::new(name)) {
+            return None;
+        }
+        // Like the server's flags, long options can be written with a single dash, e.g. `-json`.
+        let mut is_after_options = false;
+        Some(Self::try_parse_from(args.iter().map(|arg| {
+            is_after_options |= arg == "--";
+            match arg.as_bytes() {
+                [b'-', b'a'..=b'z', _, ..] if !is_after_options => format!("-{arg}"),
+                _ => arg.clone(),
+            }
+        })))
+    }
+
+    /// Runs the subcommand and returns its exit code. An error should end the process with exit code 1.
+    pub fn run(self) -> anyhow::Result<ExitCode> {
+        let output = match self {
+            Self::Check(arguments) => return Ok(check::run(&arguments)),
+            Self::Recover(arguments) => return recover::run(&arguments).map(|()| ExitCode::SUCCESS),
+            Self::Restore(arguments) => return block_on(restore::run(arguments))?.map(|()| ExitCode::SUCCESS),
+            Self::Backup(BackupCommand::Check { file }) => format!("ok: {}", block_on(backup::check(&file))??),
+            Self::Backup(BackupCommand::Key { file }) => format!(
+                "ok: wrote a new key to {} (public key: {}). Store a copy in a safe place, because the backups cannot \
+                 be decrypted without this file",
+                file.display(),
+                backup::create_key_file(&file)?
+            ),
+            Self::Cert { directory, hosts } => cert::generate_certificates(&directory, &hosts)?,
+            Self::Password => cert::read_and_hash_password()?,
+            Self::Token => cert::generate_token_and_hash()?,
+        };
+        writeln!(io::stdout(), "{output}")?;
+        Ok(ExitCode::SUCCESS)
+    }
+}

@@ -45,6 +45,9 @@ pub struct Config {
     pub shutdown: ShutdownConfig,
     /// The log level: `-raft-log-level` in upper case.
     pub log_level: String,
+    /// Whether this is a throwaway node (`-ephemeral`). If so, the caller must create a temporary directory and set
+    /// `store.dir`.
+    pub is_ephemeral: bool,
     /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
     /// Warnings to log at startup, one for each flag that is set but has no effect.
@@ -145,6 +148,22 @@ impl Config {
         }
     }
 
+    /// Replaces port 0 in each address with the port that the operating system has chosen.
+    pub fn use_bound_ports(&mut self, http_port: u16, raft_port: u16) {
+        for (address, port) in [
+            (&mut self.http.bind, http_port),
+            (&mut self.http.advertised, http_port),
+            (&mut self.service.api_url, http_port),
+            (&mut self.cluster.bind, raft_port),
+            (&mut self.store.address, raft_port),
+            (&mut self.store.name, raft_port),
+        ] {
+            if let Some(host) = address.strip_suffix(":0") {
+                *address = format!("{host}:{port}");
+            }
+        }
+    }
+
     /// Validates the flags and builds the configuration. Returns the first validation error, if any.
     pub fn from_args(parsed: &ParsedArgs) -> Result<Self, ConfigError> {
         let dir = validate_flags(parsed)?;
@@ -193,6 +212,7 @@ impl Config {
                 leaves_cluster: parsed.bool("raft-cluster-remove-shutdown"),
             },
             log_level: parsed.text("raft-log-level").to_ascii_uppercase(),
+            is_ephemeral: parsed.bool("ephemeral"),
             is_in_kubernetes: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
             warnings: ignored_flag_warnings(parsed),
         })
@@ -435,6 +455,19 @@ fn check_reap_timeouts(parsed: &ParsedArgs) -> CheckResult {
 }
 
 fn parse_data_directory(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
+    if parsed.bool("ephemeral") {
+        reject_if(
+            !parsed.positional.is_empty(),
+            "-ephemeral cannot be used with a data directory: the node deletes its data when it stops",
+        )?;
+        for name in ["join", "bootstrap-expect", "disco-mode"] {
+            reject_if(
+                parsed.explicit_value(name).is_some(),
+                format!("-ephemeral cannot be used with -{name}: a throwaway node must not be part of a cluster"),
+            )?;
+        }
+        return Ok(PathBuf::new());
+    }
     if let [_, extra @ ..] = parsed.positional.as_slice()
         && !extra.is_empty()
     {
@@ -495,8 +528,9 @@ fn check_tls_flags(parsed: &ParsedArgs) -> CheckResult {
 fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
     let (http, raft) = (parsed.text("http-addr"), parsed.text("raft-addr"));
     let identity = NodeIdentity::from_args(parsed);
+    let has_free_port = |address: &str| parsed.bool("ephemeral") && address.ends_with(":0");
     reject_if(
-        http == raft,
+        http == raft && !has_free_port(&http),
         format!("-raft-addr and -http-addr must differ, but both are {raft}"),
     )?;
     for (name, text) in [("http-addr", &http), ("http-adv-addr", &identity.http_advertised)] {
@@ -533,7 +567,7 @@ fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
         )?;
     }
     reject_if(
-        identity.http_advertised == identity.raft_advertised,
+        identity.http_advertised == identity.raft_advertised && !has_free_port(&identity.http_advertised),
         format!(
             "advertised HTTP and Raft addresses must differ, but both are {}",
             identity.raft_advertised

@@ -157,6 +157,10 @@ impl ParsedArgs {
             return value.clone();
         }
         match Flag::from_name(name) {
+            // Port 0 makes the operating system choose a free port.
+            _ if matches!(name, "http-addr" | "raft-addr") && self.bool("ephemeral") => {
+                FlagValue::Text("127.0.0.1:0".to_owned())
+            }
             Some(flag) => default_value(flag),
             None => unreachable!("-{name} is not in the flag table"),
         }
@@ -330,6 +334,8 @@ pub const HELP_SECTIONS: &[(&str, &str)] = &[
 pub const ALL_FLAGS: &[Flag] = &[
     // General, HTTP and security.
     supported_flag("version", Bool, "false", "print the version and exit"),
+    supported_flag("ephemeral", Bool, "false", "run a throwaway node for tests: use a temporary data directory and free ports, print the URL when the node is \
+         ready, and delete all data on SIGTERM or SIGINT (see docs/guides/testing.md)"),
     supported_flag("node-id", Text, "", "unique, permanent ID of this node; defaults to the advertised Raft address"),
     supported_flag("http-addr", Text, "localhost:4001", "HTTP API bind address"),
     supported_flag("http-adv-addr", Text, "", "HTTP API address that this node advertises to clients and other nodes; defaults to -http-addr"),
@@ -476,6 +482,7 @@ If the data directory has the same name as a subcommand, write it as a path, e.g
 
 Examples:
   quorlited data                                     start a single node on http://localhost:4001
+  quorlited -ephemeral                               start a throwaway node for tests, and print its URL
   quorlited -node-id n2 -http-addr host2:4001 -raft-addr host2:4002 -join host1:4002 data
                                                      add a node to the cluster that host1 belongs to
 ";

@@ -1,11 +1,15 @@
 //! The `quorlited` binary. Parses the command line and runs a subcommand or the server.
 
+use std::fs::Permissions;
 use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::process::ExitCode;
 
+use anyhow::anyhow;
+use quorlited::commands::Command;
 use quorlited::config::Config;
 use quorlited::flags::{self, FlagError, HELP_HINT, HELP_INTRO};
-use quorlited::{process, run_subcommand, server};
+use quorlited::{process, server};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -26,8 +30,9 @@ fn main() -> ExitCode {
         let fatal = "fatal: the data directory path argument is missing";
         return print_stderr(&format!("{fatal}\n\n{HELP_INTRO}\n{HELP_HINT}"), EXIT_FAILURE);
     }
-    if let Some(code) = run_subcommand(&args) {
-        return code;
+    if let Some(command) = Command::from_args(&args) {
+        let result = command.unwrap_or_else(|error| error.exit()).run();
+        return result.unwrap_or_else(|error| print_stderr(&format!("failed: {error}"), EXIT_FAILURE));
     }
     let parsed = match flags::parse(args) {
         Ok(parsed) => parsed,
@@ -53,15 +58,20 @@ fn main() -> ExitCode {
     }
 }
 
-fn run_server(config: Config) -> anyhow::Result<()> {
+fn run_server(mut config: Config) -> anyhow::Result<()> {
     process::start_logging(&config.log_level)?;
-    // Any of the Tokio runtime's threads may run SQLite, which needs a large stack for deeply nested statements.
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
-    let result = runtime.block_on(server::run_quorlited(config));
-    // Do not wait for remaining tasks: the shutdown sequence has already given them time to stop.
-    runtime.shutdown_background();
-    Ok(result?)
+    if !config.is_ephemeral {
+        return process::block_on(server::run_quorlited(config))?;
+    }
+    let dir = tempfile::Builder::new()
+        .prefix("quorlite-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir();
+    let dir = dir.map_err(|error| anyhow!("could not create a temporary data directory: {error}"))?;
+    config.store.dir = dir.path().to_owned();
+    process::block_on(server::run_quorlited(config))??;
+    dir.close()
+        .map_err(|error| anyhow!("could not remove the temporary data directory: {error}"))
 }
 
 /// Prints `text` to standard output and returns a successful exit code.

@@ -122,6 +122,21 @@ pub fn raise_main_stack_limit() {
     }
 }
 
+/// Returns a `map_err` callback that produces a message such as `could not read ca.key: permission denied`.
+pub(crate) fn file_error<E: std::fmt::Display>(operation: &str, path: &Path) -> impl FnOnce(E) -> anyhow::Error {
+    move |error| anyhow::anyhow!("could not {operation} {}: {error}", path.display())
+}
+
+/// Runs `future` on a new Tokio runtime. Tasks that are still running when it completes are abandoned.
+pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
+    // Any of the runtime's threads may run SQLite, which needs a large stack for deeply nested statements.
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
+    let output = runtime.block_on(future);
+    runtime.shutdown_background();
+    Ok(output)
+}
+
 /// Returns the memory available to this process: the physical memory or the cgroup limit, whichever is lower.
 pub fn memory_limit_bytes() -> u64 {
     let system = rustix::system::sysinfo();

@@ -17,13 +17,15 @@
 //!   the new leader.
 //! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely.
 
+use std::convert::Infallible;
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
 use backup::archive::{Archiver, PastStateBuilder};
 use backup::{AutoBackup, AutoRestore, Restore, Uploader};
@@ -39,7 +41,6 @@ use store::Node;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
-use store::member::RecoveryMember;
 use store::node::is_data_directory;
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use tokio::sync::watch;
@@ -55,9 +56,6 @@ use crate::process::{
     memory_limit_bytes, raise_open_file_limit,
 };
 
-#[cfg(test)]
-mod tests;
-
 /// Timeout for transferring leadership at shutdown. If the transfer takes longer, the node continues to shut down.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -65,71 +63,11 @@ const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 /// a long-running write could delay the exit for hours.
 const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A fatal server error. The message already contains the whole chain of causes, so callers only need to print it.
-#[derive(Debug, thiserror::Error)]
-pub enum ServerError {
-    /// An operating system call failed, e.g. to install signal handlers or to read a random seed.
-    #[error("could not {operation}: {source}")]
-    System {
-        /// The operation that failed.
-        operation: &'static str,
-        /// The underlying I/O error.
-        source: io::Error,
-    },
-    /// The users file could not be loaded.
-    #[error(transparent)]
-    Users(#[from] auth::Error),
-    /// The cluster secret file could not be loaded.
-    #[error(transparent)]
-    Secret(#[from] net::secret::SecretFileError),
-    /// A port could not be bound.
-    #[error("could not listen on {address} ({flag}): {source}")]
-    Bind {
-        /// The bind address.
-        address: String,
-        /// The flag that sets the address.
-        flag: &'static str,
-        /// The underlying I/O error.
-        source: io::Error,
-    },
-    /// A certificate, key or CA file could not be loaded.
-    #[error("could not configure TLS for the {port}: {source}")]
-    Tls {
-        /// A description of the port whose TLS configuration failed, e.g. `HTTP API`.
-        port: &'static str,
-        /// The underlying TLS error.
-        source: net::tls::Error,
-    },
-    /// `raft/peers.json` is invalid or could not be accessed.
-    #[error(transparent)]
-    PeersFile(#[from] recover::PeersFileError),
-    /// The store or its SQLite extensions could not be opened. Contains the complete error message.
-    #[error("{0}")]
-    Open(String),
-    /// The `-auto-backup` or `-auto-restore` configuration is invalid, or no backup could be restored.
-    #[error(transparent)]
-    Backup(#[from] backup::Error),
-    /// The CDC configuration is invalid.
-    #[error(transparent)]
-    Cdc(#[from] cdc::Error),
-    /// The discovery configuration is invalid.
-    #[error(transparent)]
-    Discovery(#[from] discovery::Error),
-    /// The node could not join, bootstrap or leave a cluster.
-    #[error("{}", error_chain(.0))]
-    Cluster(#[from] cluster::Error),
-    /// A shutdown signal arrived during startup, before the node had opened its store and joined a cluster. Contains
-    /// the name of the signal.
-    #[error("received {0} before this node joined a cluster")]
-    Interrupted(&'static str),
-    /// A task that the server cannot run without has panicked. Contains the name of the task.
-    #[error("the {0} panicked; this is a bug (see the panic message above)")]
-    Panicked(&'static str),
-    /// The node stopped itself to protect data, e.g. after a failed fsync, or the `-auto-restore` task panicked or was
-    /// cancelled. Contains the reason.
-    #[error("node stopped to protect data: {0}")]
-    Stopped(String),
-}
+/// Timeout for closing the store of an `-ephemeral` node, whose data is about to be deleted.
+const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How often an `-ephemeral` node checks whether it is ready, so that it can print its URL.
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The components of a running server.
 struct RunningServer {
@@ -146,11 +84,11 @@ struct RunningServer {
     cdc: Option<BackgroundTask>,
 }
 
-/// Runs the server until it receives a shutdown signal or fails. On an error, the process exits with status 1.
-pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
+/// Runs the server until it receives a shutdown signal or fails. An error's message already includes its causes.
+pub async fn run_quorlited(mut config: Config) -> Result<()> {
     let crash_guard = Arc::<CrashGuard>::default();
     let mut signals =
-        ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(map_system_error("install signal handlers"))?;
+        ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(could_not("install signal handlers"))?;
     log_startup(&config);
     let fd_budget = apply_resource_limits(&mut config);
     let backups = BackupConfigs::read(&config.backups)?;
@@ -158,45 +96,40 @@ pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
     let access = Arc::new(load_access_control(&config)?);
     let cluster_id = ClusterId::default();
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
-    let secret_file = SecretFile::open(&config.store.dir, secrets.clone())?;
-    let listeners = Listeners::bind(&config, (&cluster_id, &secrets), fd_budget).await?;
+    let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(with_causes)?;
+    let listeners = Listeners::bind(&mut config, (&cluster_id, &secrets), fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
     let join_method = JoinMethod::from_config(&config, &service)?;
     let api = Arc::new(ApiState::new(build_api_options(&config, &listeners), service.clone()));
     let (http_shutdown, stop) = server::shutdown_channel();
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
-    let random = Arc::new(SecureRandom::from_system().map_err(map_system_error("read a random seed"))?);
+    let random = Arc::new(SecureRandom::from_system().map_err(could_not("read a random seed"))?);
     let transport = TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
         .with_cluster(cluster_id)
         .with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard)?;
-    let recovery = recover::read_peers_file(&config.store.dir)?;
-    let has_peers_file = recovery.is_some();
-    let store_config = build_store_config(&config, recovery, &backups)?;
-    let node = open_store(store_config, environment, &mut signals).await?;
-    recover::create_peers_file_dir(&config.store.dir)?;
-    // Rename `peers.json` only if the store has just applied it. A file that an operator created after the read above
-    // must keep its name, so that it takes effect at the next startup.
-    if has_peers_file {
-        recover::mark_peers_file_applied(&config.store.dir)?;
-    }
+    let node = open_store(&config, &backups, environment, &mut signals).await?;
 
     let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
     let client = PeerClient::with_access(transport, rpc_counters, access);
     let restore = tokio::select! {
         fetched = backups.download_backup(&config.store.dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
-        name = signals.next() => return Err(ServerError::Interrupted(name)),
+        name = signals.next() => return Err(interrupted_error(name)),
     };
     service.open(node.clone(), Arc::new(client.clone()), random.next());
-    let context = JoinContext {
+    let (dir, me) = (&config.store.dir, node.peer().clone());
+    let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
+    let bootstrap = Arc::new(bootstrap.map_err(with_causes)?);
+    let formation = Formation {
         node: node.clone(),
+        bootstrap: Arc::clone(&bootstrap),
         client: client.clone(),
         service: service.clone(),
         random,
-        secret: secret_file,
+        is_voter: config.store.voter,
     };
-    let (pending_join, bootstrap) = join_method.prepare_join(&config, context)?;
+    let pending_join = PendingJoin { formation, join_method };
     let server = PeerServer::new(node.clone(), service.clone(), bootstrap, client);
     let serving = serve_inter_node(listeners.inter_node, node.clone(), server);
     let inter_node = spawn_listener("inter-node listener", serving);
@@ -215,13 +148,16 @@ pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
     let reason = tokio::select! {
         reason = running.serve(pending_join, &config, &mut signals) => reason,
         error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
-        task = wait_for_fatal_panic() => StopReason::Failed(ServerError::Panicked(task)),
+        task = wait_for_fatal_panic() => StopReason::Failed(anyhow!("the {task} panicked; this is a bug (see the panic message above)")),
     };
     // Record that this exit is intentional, even after a failure. Otherwise, the crash guard would count the exit at
     // the next startup as a crash caused by the log entry that is currently being applied.
     crash_guard.expect_exit();
     signals.ignore_further_signals();
-    running.shutdown(reason, config.shutdown).await
+    match config.is_ephemeral {
+        true => running.stop_immediately(reason).await,
+        false => running.shutdown(reason, config.shutdown).await,
+    }
 }
 
 /// Applies the resource limits: the file descriptor and memory limits, which are derived from the machine, and the disk
@@ -237,7 +173,7 @@ fn apply_resource_limits(config: &mut Config) -> FileDescriptorBudget {
 }
 
 /// Reads the CDC configuration, if `-cdc-config` is set.
-fn read_cdc_config(config: &Config) -> Result<Option<cdc::Config>, ServerError> {
+fn read_cdc_config(config: &Config) -> Result<Option<cdc::Config>> {
     let is_enabled = !config.cdc.is_empty();
     Ok(is_enabled.then(|| cdc::Config::read(&config.cdc)).transpose()?)
 }
@@ -250,23 +186,6 @@ fn start_cdc(config: cdc::Config, node: &Node, service: &Service) -> BackgroundT
     })
 }
 
-/// Returns `config.store` plus the settings that come from files or from other components. `recovery` contains the
-/// members listed in `peers.json`, if that file exists.
-fn build_store_config(
-    config: &Config,
-    recovery: Option<Vec<RecoveryMember>>,
-    backups: &BackupConfigs,
-) -> Result<store::config::Config, ServerError> {
-    Ok(store::config::Config {
-        recovery,
-        extensions: extensions::collect_available_extensions(config)
-            .map_err(|error| ServerError::Open(format!("{error:#}")))?,
-        retained_log_bytes: backups.retained_log_bytes(),
-        captures_changes: !config.cdc.is_empty(),
-        ..config.store.clone()
-    })
-}
-
 /// Spawns a listener task. The server cannot work without its listeners, so a panic terminates the process.
 fn spawn_listener(name: &'static str, serving: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     tokio::spawn(stop_on_panic(name, serving))
@@ -275,17 +194,32 @@ fn spawn_listener(name: &'static str, serving: impl Future<Output = ()> + Send +
 /// Opens the store, unless a shutdown signal arrives first. Opening can be slow if many log entries must be replayed.
 /// Interrupting it is safe, because the next startup recovers in the same way as after a crash.
 async fn open_store(
-    settings: store::config::Config,
+    config: &Config,
+    backups: &BackupConfigs,
     environment: Environment,
     signals: &mut ShutdownSignals,
-) -> Result<Node, ServerError> {
-    let dir = settings.dir.clone();
-    let node = tokio::select! {
-        opened = Node::open(settings, environment) => opened.map_err(to_open_error)?,
-        name = signals.next() => return Err(ServerError::Interrupted(name)),
+) -> Result<Node> {
+    let dir = &config.store.dir;
+    let settings = store::config::Config {
+        recovery: recover::read_peers_file(dir)?,
+        extensions: extensions::collect_available_extensions(config).map_err(|error| anyhow!("{error:#}"))?,
+        retained_log_bytes: backups.retained_log_bytes(),
+        captures_changes: !config.cdc.is_empty(),
+        ..config.store.clone()
     };
-    if let Err(error) = CrashGuard::record_fatal_signals(&dir) {
+    let has_peers_file = settings.recovery.is_some();
+    let node = tokio::select! {
+        opened = Node::open(settings, environment) => opened.map_err(with_causes)?,
+        name = signals.next() => return Err(interrupted_error(name)),
+    };
+    if let Err(error) = CrashGuard::record_fatal_signals(dir) {
         warn!(%error, "could not install crash handlers; a write that crashes the process may not be recognized");
+    }
+    recover::create_peers_file_dir(dir)?;
+    // Rename `peers.json` only if the store has just applied it. A file that an operator created after the read above
+    // must keep its name, so that it takes effect at the next startup.
+    if has_peers_file {
+        recover::mark_peers_file_applied(dir)?;
     }
     Ok(node)
 }
@@ -295,23 +229,23 @@ enum StopReason {
     /// A signal requested a graceful shutdown. Contains the name of the signal.
     Signal(&'static str),
     /// A fatal error occurred.
-    Failed(ServerError),
+    Failed(Error),
 }
 
 impl RunningServer {
     /// Joins, bootstraps or resumes a cluster, and then serves until a signal or a fatal error.
     async fn serve(&self, pending_join: PendingJoin, config: &Config, signals: &mut ShutdownSignals) -> StopReason {
-        let joined = tokio::select! {
-            joined = pending_join.run() => joined.map_err(ServerError::from),
-            name = signals.next() => Err(ServerError::Interrupted(name)),
-            reason = self.node.wait_stopped() => Err(ServerError::Stopped(reason)),
-        };
-        match joined {
-            Ok(()) => {}
-            // A signal interrupted the join, but the node already knows a leader and so is a cluster member. Shut down
-            // gracefully instead of failing.
-            Err(ServerError::Interrupted(name)) if self.node.leader().is_some() => return StopReason::Signal(name),
-            Err(error) => return StopReason::Failed(error),
+        let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
+        tokio::select! {
+            joined = pending_join.run() => if let Err(error) = joined {
+                return StopReason::Failed(with_causes(error));
+            },
+            // A node that already knows a leader is a cluster member, so it shuts down gracefully instead of failing.
+            name = signals.next() => return match self.node.leader() {
+                Some(_) => StopReason::Signal(name),
+                None => StopReason::Failed(interrupted_error(name)),
+            },
+            reason = self.node.wait_stopped() => return stopped(reason),
         }
         info!(
             url = config.service.api_url,
@@ -322,13 +256,36 @@ impl RunningServer {
         process::notify_systemd(ServiceState::Ready);
         tokio::select! {
             name = signals.next() => StopReason::Signal(name),
-            reason = self.node.wait_stopped() => StopReason::Failed(ServerError::Stopped(reason)),
+            reason = self.node.wait_stopped() => stopped(reason),
             never = search::watch_leader(&self.service) => match never {},
+            never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
+        }
+    }
+
+    /// Waits until the node accepts writes, and then prints its URL for the program that started the node.
+    async fn print_url_when_ready(&self, url: &str) -> Infallible {
+        let is_ready = || self.node.is_active_leader() && self.service.status().is_ok_and(|status| status.ready);
+        while !is_ready() || self.service.is_restoring() {
+            tokio::time::sleep(READY_POLL_INTERVAL).await;
+        }
+        let _ = writeln!(io::stdout(), "{url}");
+        std::future::pending().await
+    }
+
+    /// Stops an `-ephemeral` node without waiting for requests. Closing the store ensures that no new files appear
+    /// while the data directory is being removed.
+    async fn stop_immediately(self, reason: StopReason) -> Result<()> {
+        self.inter_node.abort();
+        self.http.abort();
+        let _ = tokio::time::timeout(EPHEMERAL_CLOSE_TIMEOUT, self.node.shutdown()).await;
+        match reason {
+            StopReason::Signal(_) => Ok(()),
+            StopReason::Failed(error) => Err(error),
         }
     }
 
     /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error.
-    async fn shutdown(mut self, reason: StopReason, shutdown: ShutdownConfig) -> Result<(), ServerError> {
+    async fn shutdown(mut self, reason: StopReason, shutdown: ShutdownConfig) -> Result<()> {
         let name = match reason {
             StopReason::Signal(name) => name,
             StopReason::Failed(error) => {
@@ -347,7 +304,7 @@ impl RunningServer {
         }
         self.backups.stop_uploader().await;
         if shutdown.leaves_cluster {
-            join::leave(&self.node, &self.service).await?;
+            join::leave(&self.node, &self.service).await.map_err(with_causes)?;
             info!("left the cluster");
         }
         if shutdown.transfers_leadership {
@@ -386,13 +343,13 @@ impl RunningServer {
 
 /// Waits for the `-auto-restore` task to fail, and returns its error. Never completes if the restore succeeds or no
 /// restore is running.
-async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), backup::Error>>>) -> ServerError {
+async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), backup::Error>>>) -> Error {
     match restore_task {
         None => std::future::pending().await,
         Some(restore_task) => match restore_task.await {
             Ok(Ok(())) => std::future::pending().await,
             Ok(Err(error)) => error.into(),
-            Err(error) => ServerError::Stopped(format!("the -auto-restore task failed: {error}")),
+            Err(error) => anyhow!("node stopped to protect data: the -auto-restore task failed: {error}"),
         },
     }
 }
@@ -423,19 +380,22 @@ struct Listeners {
 impl Listeners {
     /// Loads the TLS certificates and binds both ports. Connections are not accepted yet.
     async fn bind(
-        config: &Config,
+        config: &mut Config,
         (cluster, secrets): (&ClusterId, &NodeSecrets),
         fd_budget: FileDescriptorBudget,
-    ) -> Result<Self, ServerError> {
+    ) -> Result<Self> {
         let https = config
             .http
             .tls
             .as_ref()
             .map(|tls| tls.create_acceptor(server::ALPN_PROTOCOLS));
-        let https = https.transpose().map_err(map_tls_error("HTTP API"))?;
+        let https = https.transpose().map_err(could_not("configure TLS for the HTTP API"))?;
         let node_tls = config.cluster.tls.as_ref();
         let node_tls = node_tls.map(|tls| tls.create_inter_node_tls(&config.cluster.peer_verification));
-        let (acceptor, connector) = node_tls.transpose().map_err(map_tls_error("inter-node port"))?.unzip();
+        let (acceptor, connector) = node_tls
+            .transpose()
+            .map_err(could_not("configure TLS for the inter-node port"))?
+            .unzip();
         let counters = Arc::new(net::ListenerCounters::default());
         let address = &config.cluster.bind;
         let binding = net::PeerListener::bind(
@@ -446,18 +406,21 @@ impl Listeners {
         );
         let inter_node = binding
             .await
-            .map_err(map_bind_error(address, "-raft-addr"))?
+            .map_err(could_not(format!("listen on {address} (-raft-addr)")))?
             .with_connections_max(fd_budget.inter_node.min(net::connection::CONNECTIONS_MAX))
             .with_cluster(cluster.clone())
             .with_tls(acceptor);
         let address = &config.http.bind;
         let http = server::HttpListener::bind(address)
             .await
-            .map_err(map_bind_error(address, "-http-addr"))?
+            .map_err(could_not(format!("listen on {address} (-http-addr)")))?
             .with_connections_max(fd_budget.http)
             .with_tls(https);
         if let (Ok(http), Ok(inter_node)) = (http.local_addr(), inter_node.local_addr()) {
             info!(%http, %inter_node, "listening");
+            if config.is_ephemeral {
+                config.use_bound_ports(http.port(), inter_node.port());
+            }
         }
         Ok(Self {
             inter_node,
@@ -489,10 +452,10 @@ fn build_environment(
     transport: TcpTransport,
     random: &Arc<SecureRandom>,
     crash_guard: &Arc<CrashGuard>,
-) -> Result<Environment, ServerError> {
+) -> Result<Environment> {
     Ok(Environment {
         transport: Arc::new(transport),
-        disk: open_log_disk(&config.store.dir).map_err(to_open_error)?,
+        disk: open_log_disk(&config.store.dir).map_err(with_causes)?,
         clock: Arc::new(WallClock),
         random: Arc::clone(random) as Arc<dyn Random>,
         runner: Runner::Threads,
@@ -503,19 +466,19 @@ fn build_environment(
 
 /// Reads the pre-shared secret from `-cluster-secret-file`, if the flag is set. Joining nodes must have the same
 /// secret.
-fn read_cluster_secret(config: &Config) -> Result<Option<ClusterSecret>, ServerError> {
+fn read_cluster_secret(config: &Config) -> Result<Option<ClusterSecret>> {
     let path = config.cluster.secret_file.as_ref();
     Ok(path.map(|path| ClusterSecret::read(path)).transpose()?)
 }
 
 /// Loads the users file and opens the audit log.
-fn load_access_control(config: &Config) -> Result<AccessControl, ServerError> {
+fn load_access_control(config: &Config) -> Result<AccessControl> {
     let access = match &config.users_file {
         Some(path) => AccessControl::from_file(path, &config.cluster.join_as)?,
         None => AccessControl::disabled(),
     };
     let audit_log = config.audit_log.as_ref().map(|path| AuditLog::open(path)).transpose();
-    Ok(access.with_audit_log(audit_log.map_err(map_system_error("open the audit log (-audit-log)"))?))
+    Ok(access.with_audit_log(audit_log.map_err(could_not("open the audit log (-audit-log)"))?))
 }
 
 fn build_api_options(config: &Config, listeners: &Listeners) -> ApiOptions {
@@ -548,8 +511,11 @@ fn format_shell_command(http: &HttpConfig) -> String {
 
 /// Prints the banner, and logs the version, the command line, the node's identity and any flags that have no effect.
 fn log_startup(config: &Config) {
-    // Keep starting even if standard output is closed.
-    let _ = writeln!(io::stdout(), "quorlite {VERSION}: SQLite, replicated");
+    // The first line that an `-ephemeral` node prints must be its URL.
+    if !config.is_ephemeral {
+        // Keep starting even if standard output is closed.
+        let _ = writeln!(io::stdout(), "quorlite {VERSION}: SQLite, replicated");
+    }
     info!(
         version = VERSION,
         sqlite = service::node::sqlite_version(),
@@ -571,25 +537,18 @@ fn log_startup(config: &Config) {
     }
 }
 
-/// Returns a `map_err` closure that wraps an I/O error in [`ServerError::System`].
-fn map_system_error(operation: &'static str) -> impl FnOnce(io::Error) -> ServerError {
-    move |source| ServerError::System { operation, source }
+/// Returns a `map_err` callback that adds the operation that failed, e.g. `open the audit log`.
+fn could_not<E: Display>(operation: impl Display) -> impl FnOnce(E) -> Error {
+    move |error| anyhow!("could not {operation}: {error}")
 }
 
-/// Returns a `map_err` closure that wraps an I/O error in [`ServerError::Bind`].
-fn map_bind_error(address: &str, flag: &'static str) -> impl FnOnce(io::Error) -> ServerError {
-    let address = address.to_owned();
-    move |source| ServerError::Bind { address, flag, source }
+/// Converts an error whose message does not include its causes.
+fn with_causes(error: impl std::error::Error) -> Error {
+    Error::msg(error_chain(&error))
 }
 
-/// Returns a `map_err` closure that wraps a TLS error in [`ServerError::Tls`].
-fn map_tls_error(port: &'static str) -> impl FnOnce(net::tls::Error) -> ServerError {
-    move |source| ServerError::Tls { port, source }
-}
-
-/// Converts a store error into [`ServerError::Open`], with the whole chain of causes in the message.
-fn to_open_error(error: store::Error) -> ServerError {
-    ServerError::Open(error_chain(&error))
+fn interrupted_error(signal: &str) -> Error {
+    anyhow!("received {signal} before this node joined a cluster")
 }
 
 /// How the node joins, bootstraps or resumes a cluster, as determined by the flags.
@@ -601,15 +560,6 @@ struct JoinMethod {
     registry: Option<Arc<dyn Registry>>,
 }
 
-/// The server components that are needed to join a cluster.
-struct JoinContext {
-    node: Node,
-    client: PeerClient,
-    service: Service,
-    random: Arc<SecureRandom>,
-    secret: SecretFile,
-}
-
 /// Everything that is needed to join, bootstrap or resume a cluster. Call [`Self::run`] only after the inter-node port
 /// has started to accept connections.
 struct PendingJoin {
@@ -619,7 +569,7 @@ struct PendingJoin {
 
 impl JoinMethod {
     /// Selects the join method from the flags, and reads the discovery configuration if there is one.
-    fn from_config(config: &Config, service: &Service) -> Result<Self, ServerError> {
+    fn from_config(config: &Config, service: &Service) -> Result<Self> {
         let flags = &config.cluster;
         let bootstrap_expect = usize::try_from(flags.bootstrap_expect).unwrap_or(usize::MAX);
         let timeout = flags.bootstrap_expect_timeout;
@@ -660,33 +610,6 @@ impl JoinMethod {
             true => None,
             false => self.plan.find_cluster(node, client).await,
         }
-    }
-
-    /// Returns the [`PendingJoin`] that the server runs later, and the `Bootstrap` state that handles bootstrap
-    /// requests from other nodes.
-    fn prepare_join(self, config: &Config, context: JoinContext) -> Result<(PendingJoin, Arc<Bootstrap>), ServerError> {
-        let JoinContext {
-            node,
-            client,
-            service,
-            random,
-            secret,
-        } = context;
-        let (dir, me) = (&config.store.dir, node.peer().clone());
-        let bootstrap = Arc::new(Bootstrap::open(dir, me, self.bootstrap_expect, client.clone(), secret)?);
-        let formation = Formation {
-            node,
-            bootstrap: Arc::clone(&bootstrap),
-            client,
-            service,
-            random,
-            is_voter: config.store.voter,
-        };
-        let pending_join = PendingJoin {
-            formation,
-            join_method: self,
-        };
-        Ok((pending_join, bootstrap))
     }
 }
 
@@ -857,58 +780,4 @@ impl BackgroundTask {
         drop(self.stop_sender);
         tokio::time::timeout(TASK_STOP_TIMEOUT, self.handle).await.map(drop)
     }
-}
-
-const BACKUP_USAGE: &str = "\
-Usage: quorlited backup check FILE
-       quorlited backup key FILE
-
-check: tests the -auto-backup or -auto-restore configuration in FILE. For a backup, it writes, reads and deletes a small
-object. For a restore, it checks that the backup exists. Prints one line. Exit status: 0 on success, 1 on failure.
-
-key: generates a key for encrypted backups and writes it to FILE. Set \"key_file\" in the backup configuration to this path.
-";
-
-/// Returns the arguments after `backup`, or `None` if the first argument is something else.
-fn parse_backup_args(args: &[String]) -> Option<&[String]> {
-    match args {
-        [first, rest @ ..] if first == "backup" => Some(rest),
-        _ => None,
-    }
-}
-
-/// Runs `quorlited backup` and returns its exit code, or `None` if the arguments do not select this subcommand.
-pub fn run_backup_command(args: &[String]) -> Option<ExitCode> {
-    let result = match parse_backup_args(args)? {
-        [verb, file] if verb == "check" && !file.starts_with('-') => check_backup_config(Path::new(file)),
-        [verb, file] if verb == "key" && !file.starts_with('-') => create_backup_key(Path::new(file)),
-        _ => {
-            let _ = write!(io::stderr(), "{BACKUP_USAGE}");
-            return Some(ExitCode::from(2));
-        }
-    };
-    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
-    let _ = match &result {
-        Ok(line) => writeln!(io::stdout(), "ok: {line}"),
-        Err(line) => writeln!(io::stderr(), "failed: {line}"),
-    };
-    Some(ExitCode::from(u8::from(result.is_err())))
-}
-
-/// Runs `quorlited backup check`. Both `Ok` and `Err` contain the line to print.
-fn check_backup_config(file: &Path) -> Result<String, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| error.to_string())?;
-    let result = runtime.block_on(backup::check(file));
-    result.map_err(|error| error.to_string())
-}
-
-/// Runs `quorlited backup key`. Both `Ok` and `Err` contain the line to print.
-fn create_backup_key(file: &Path) -> Result<String, String> {
-    let public_key = backup::create_key_file(file).map_err(|error| error.to_string())?;
-    Ok(format!(
-        "wrote a new key to {} (public key: {public_key}). Store a copy in a safe place, because the backups cannot \
-         be decrypted without this file",
-        file.display()
-    ))
 }

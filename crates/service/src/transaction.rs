@@ -28,7 +28,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use std::{fmt, mem};
 
-use common::duration;
 use auth::Permission;
 use command::entry::AbortTransaction;
 use command::request::{
@@ -36,6 +35,7 @@ use command::request::{
     StatementResult,
 };
 use command::rows::RowEncoder;
+use common::duration;
 use net::BoxFuture;
 use store::error::WriteOutcome;
 use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};

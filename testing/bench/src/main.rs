@@ -15,32 +15,85 @@ mod servers;
 mod transactions;
 mod values;
 
-use std::io::Write;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::options::RunnerOptions;
+use clap::{Parser, Subcommand};
+
+use crate::options::{RunnerOptions, parse_seconds};
+
+/// Benchmark Quorlite against baselines. Writes the results to stdout as Markdown, and progress messages to stderr.
+#[derive(Parser)]
+#[command(
+    name = "quorlite-bench",
+    args_conflicts_with_subcommands = true,
+    args_override_self = true
+)]
+struct CommandLine {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    runner: RunnerOptions,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Run a baseline server.
+    #[command(subcommand)]
+    Serve(Server),
+    /// Benchmark interactive transactions against a running node.
+    Transactions {
+        address: String,
+        mode: String,
+        clients: u64,
+        #[arg(value_parser = parse_seconds)]
+        seconds: Duration,
+    },
+}
+
+#[derive(Subcommand)]
+enum Server {
+    Noop,
+    Read {
+        dir: PathBuf,
+    },
+    Write {
+        dir: PathBuf,
+    },
+    Apart {
+        dir: PathBuf,
+    },
+    Follower {
+        dir: PathBuf,
+    },
+    Replicated {
+        dir: PathBuf,
+        first_follower: String,
+        second_follower: String,
+    },
+}
 
 fn main() -> anyhow::Result<()> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    match args.as_slice() {
-        ["serve", "noop"] => servers::noop::run(),
-        ["serve", "read", dir] => servers::read::run(Path::new(dir)),
-        ["serve", "write", dir] => servers::write::run(Path::new(dir)),
-        ["serve", "apart", dir] => servers::disk_thread::run(Path::new(dir)),
-        ["serve", "follower", dir] => servers::replicated::run_follower(Path::new(dir)),
-        ["serve", "replicated", dir, first, second] => servers::replicated::run(Path::new(dir), [first, second]),
-        ["serve", ..] => anyhow::bail!(
-            "usage: quorlite-bench serve noop | read DIR | write DIR | apart DIR | follower DIR | replicated DIR \
-             FOLLOWER_ADDRESS FOLLOWER_ADDRESS"
-        ),
-        ["transactions", address, mode, clients, seconds] => {
-            let duration = Duration::try_from_secs_f64(seconds.parse()?)?;
-            transactions::run(address, mode, clients.parse()?, duration)
-        }
-        ["transactions", ..] => anyhow::bail!("usage: quorlite-bench transactions ADDRESS MODE CLIENTS SECONDS"),
-        ["-h" | "--help", ..] => Ok(std::io::stdout().write_all(options::USAGE.as_bytes())?),
-        flags => runner::run(&RunnerOptions::parse(flags)?),
+    let command_line = CommandLine::parse();
+    match command_line.command {
+        None => runner::run(&command_line.runner),
+        Some(Command::Transactions {
+            address,
+            mode,
+            clients,
+            seconds,
+        }) => transactions::run(&address, &mode, clients, seconds),
+        Some(Command::Serve(server)) => match server {
+            Server::Noop => servers::noop::run(),
+            Server::Read { dir } => servers::read::run(&dir),
+            Server::Write { dir } => servers::write::run(&dir),
+            Server::Apart { dir } => servers::disk_thread::run(&dir),
+            Server::Follower { dir } => servers::replicated::run_follower(&dir),
+            Server::Replicated {
+                dir,
+                first_follower,
+                second_follower,
+            } => servers::replicated::run(&dir, [&first_follower, &second_follower]),
+        },
     }
 }

@@ -3,97 +3,46 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
-
 #[cfg(test)]
 mod tests;
 
-/// Text of `--help`.
-pub const USAGE: &str = "\
-usage: quorlite-bench [flags]
-
-  --quorlite PATH    path to the load generator (default: quorlite in the same directory as this program)
-  --quorlited PATH   path to the server under test; if omitted, only baselines are measured
-  --server-flag FLAG extra flag to pass to quorlited; may be repeated
-  --rounds N         number of rounds, each in new directories; medians are reported (default: 3)
-  --seconds N        duration of each scenario per round, in seconds (default: 2)
-  --only TEXT        run only scenarios whose name contains TEXT
-  --dir DIR          directory for the databases (default: the system's temporary directory)
-  --json FILE        also write all results to FILE as JSON
-  --help             show this help
-
-Results are written to stdout as Markdown. Progress messages are written to stderr.
-";
-
 /// Command-line options of the benchmark runner.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, clap::Parser)]
 pub struct RunnerOptions {
     /// Path to the load generator.
+    #[arg(long, value_name = "PATH", default_value_os_t = std::env::current_exe().unwrap_or_default().with_file_name("quorlite"))]
     pub quorlite: PathBuf,
-    /// Path to the server under test, or `None` to measure only the baselines.
+    /// Path to the server under test; if omitted, only baselines are measured.
+    #[arg(long, value_name = "PATH")]
     pub quorlited: Option<PathBuf>,
-    /// Extra flags for the server.
+    /// Extra flag to pass to quorlited; may be repeated.
+    #[arg(long = "server-flag", value_name = "FLAG", allow_hyphen_values = true)]
     pub server_flags: Vec<String>,
-    /// Number of rounds.
+    /// Number of rounds, each in new directories; medians are reported.
+    #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..))]
     pub rounds: u32,
-    /// How long each scenario is measured per round.
+    /// Duration of each scenario per round, in seconds.
+    #[arg(long = "seconds", value_name = "N", default_value = "2", value_parser = parse_seconds)]
     pub duration: Duration,
-    /// If set, only scenarios whose name contains this string are run.
+    /// Run only scenarios whose name contains TEXT.
+    #[arg(long = "only", value_name = "TEXT")]
     pub name_filter: Option<String>,
     /// Directory for the databases.
+    #[arg(long, default_value_os_t = std::env::temp_dir())]
     pub dir: PathBuf,
-    /// File to which the results are also written as JSON.
+    /// Also write all results to FILE as JSON.
+    #[arg(long = "json", value_name = "FILE")]
     pub json_path: Option<PathBuf>,
 }
 
-impl RunnerOptions {
-    /// Parses the flags. Fails if a flag is unknown, or its value is missing or invalid.
-    pub fn parse(args: &[&str]) -> anyhow::Result<RunnerOptions> {
-        let mut options = RunnerOptions {
-            quorlite: std::env::current_exe()?.with_file_name("quorlite"),
-            quorlited: None,
-            server_flags: Vec::new(),
-            rounds: 3,
-            duration: Duration::from_secs(2),
-            name_filter: None,
-            dir: std::env::temp_dir(),
-            json_path: None,
-        };
-        let mut args = args.iter().copied();
-        while let Some(flag) = args.next() {
-            let value = args
-                .next()
-                .with_context(|| format!("{flag} requires a value; see --help"))?;
-            match flag {
-                "--quorlite" => options.quorlite = value.into(),
-                "--quorlited" => options.quorlited = Some(value.into()),
-                "--server-flag" => options.server_flags.push(value.to_owned()),
-                "--rounds" => {
-                    options.rounds = value
-                        .parse()
-                        .with_context(|| format!("invalid value in --rounds {value}"))?
-                }
-                "--seconds" => {
-                    let seconds = value
-                        .parse()
-                        .with_context(|| format!("invalid value in --seconds {value}"))?;
-                    options.duration = Duration::try_from_secs_f64(seconds)
-                        .with_context(|| format!("invalid value in --seconds {value}"))?;
-                }
-                "--only" => options.name_filter = Some(value.to_owned()),
-                "--dir" => options.dir = value.into(),
-                "--json" => options.json_path = Some(value.into()),
-                _ => bail!("unknown flag {flag}; see --help"),
-            }
-        }
-        ensure!(options.rounds > 0, "--rounds must be at least 1");
-        ensure!(
-            options.duration >= Duration::from_millis(100),
-            "--seconds must be at least 0.1"
-        );
-        Ok(options)
-    }
+/// Parses the duration of a measurement.
+pub fn parse_seconds(text: &str) -> anyhow::Result<Duration> {
+    let seconds: f64 = text.parse()?;
+    anyhow::ensure!(seconds >= 0.1, "must be at least 0.1");
+    Ok(Duration::try_from_secs_f64(seconds)?)
+}
 
+impl RunnerOptions {
     /// Returns whether `--only` selects the scenario with this name.
     pub fn is_selected(&self, name: &str) -> bool {
         self.name_filter.as_deref().is_none_or(|part| name.contains(part))

@@ -36,6 +36,7 @@ mod work_dir;
 use std::process::ExitCode;
 
 use anyhow::Result;
+use clap::Parser as _;
 
 use arguments::ChaosArguments;
 use sandbox::Sandbox;
@@ -48,7 +49,7 @@ fn main() -> ExitCode {
 }
 
 fn start() -> Result<ExitCode> {
-    let arguments = ChaosArguments::parse(std::env::args().skip(1))?;
+    let arguments = ChaosArguments::parse();
     match Sandbox::current() {
         None => sandbox::run_in_sandbox(),
         Some(sandbox) => report::run(&arguments, sandbox),

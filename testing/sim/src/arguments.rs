@@ -2,79 +2,52 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
-use std::str::FromStr;
 
-use anyhow::{Context as _, Result, bail};
-
+use anyhow::{Context as _, Result};
 use mutation::Mutation;
 
-/// The usage text. It is printed if the command line has neither `--seed` nor `--seeds`, or has both.
-pub const USAGE: &str = "usage: quorlite-sim --seed N [--trace] [--log error|warn|info|debug|trace] [--mutate NAME]
-                    [--oracle] [--scratch DIR]
-       quorlite-sim --seeds A..B [--oracle] [--jobs N] [--mutate NAME] [--first] [--twice]";
-
-/// The command-line arguments.
-#[derive(Debug, Default)]
+/// Run a cluster of production code on one thread in virtual time, with faults that a seed chooses.
+#[derive(Debug, clap::Parser)]
+#[command(name = "quorlite-sim", args_override_self = true)]
 pub struct SimArguments {
-    /// A single seed to run.
+    /// Run a single seed.
+    #[arg(long, value_name = "N", required_unless_present = "seeds", conflicts_with = "seeds")]
     pub seed: Option<u64>,
-    /// A range of seeds to run.
+    /// Run the seeds from A up to but not including B.
+    #[arg(long, value_name = "A..B", value_parser = parse_range)]
     pub seeds: Option<Range<u64>>,
     /// Number of seeds to run in parallel.
-    pub jobs: Option<usize>,
-    /// Whether to print trace events as they happen (`--trace`).
+    #[arg(long, value_name = "N", default_value = "1")]
+    pub jobs: usize,
+    /// Print trace events as they happen.
+    #[arg(long = "trace")]
     pub prints_trace: bool,
-    /// The level at which to print the nodes' logs, or `None` to print no logs (`--log`).
+    /// Print the nodes' logs at this level: error, warn, info, debug or trace.
+    #[arg(long, value_name = "LEVEL")]
     pub log: Option<tracing::Level>,
-    /// Whether to run each seed twice and compare the traces (`--twice`).
+    /// Run each of the seeds twice, and compare the traces.
+    #[arg(long = "twice")]
     pub runs_twice: bool,
-    /// Whether to run the oracle workload, which compares the results of random SQL with plain SQLite (`--oracle`).
+    /// Run the oracle workload, which compares the results of random SQL with plain SQLite.
+    #[arg(long = "oracle")]
     pub is_oracle: bool,
-    /// Whether to stop at the first failing seed (`--first`).
+    /// Stop at the first failing seed.
+    #[arg(long = "first")]
     pub stops_on_failure: bool,
-    /// The safeguard to disable, in order to confirm that the checkers detect the resulting bug (`--mutate`).
+    /// Disable a safeguard, to confirm that the checkers detect the resulting bug.
+    #[arg(long = "mutate", value_name = "NAME", value_parser = parse_mutation)]
     pub mutation: Option<Mutation>,
-    /// An existing, empty directory for the run's files. The caller is responsible for removing it.
+    /// An existing, empty directory for the run's files, which is not removed afterward.
+    #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }
 
-impl SimArguments {
-    /// Parses the arguments that follow the program name. Fails on an unknown argument or an invalid value.
-    pub fn parse(mut args: impl Iterator<Item = String>) -> Result<SimArguments> {
-        let mut arguments = SimArguments::default();
-        while let Some(arg) = args.next() {
-            let mut value = || args.next().with_context(|| format!("{arg} requires a value"));
-            match arg.as_str() {
-                "--seed" => arguments.seed = Some(parse_value(&value()?)?),
-                "--seeds" => {
-                    let value = value()?;
-                    let (from, to) = value.split_once("..").context("--seeds must have the form A..B")?;
-                    arguments.seeds = Some(parse_value(from)?..parse_value(to)?);
-                }
-                "--jobs" => arguments.jobs = Some(parse_value(&value()?)?),
-                "--twice" => arguments.runs_twice = true,
-                "--oracle" => arguments.is_oracle = true,
-                "--first" => arguments.stops_on_failure = true,
-                "--trace" => arguments.prints_trace = true,
-                "--log" => arguments.log = Some(parse_value(&value()?)?),
-                "--mutate" => {
-                    let name = value()?;
-                    let known: Vec<&str> = mutation::MUTATION_NAMES.iter().map(|(name, _)| *name).collect();
-                    let mutation = Mutation::from_name(&name);
-                    arguments.mutation =
-                        Some(mutation.with_context(|| format!("unknown mutation {name}; expected one of {known:?}"))?);
-                }
-                "--scratch" => arguments.scratch = Some(PathBuf::from(value()?)),
-                _ => bail!("unknown argument {arg}"),
-            }
-        }
-        Ok(arguments)
-    }
+fn parse_range(text: &str) -> Result<Range<u64>> {
+    let (from, to) = text.split_once("..").context("expected A..B")?;
+    Ok(from.parse()?..to.parse()?)
 }
 
-fn parse_value<T: FromStr>(text: &str) -> Result<T>
-where
-    T::Err: std::error::Error + Send + Sync + 'static,
-{
-    text.parse().with_context(|| format!("invalid value {text:?}"))
+fn parse_mutation(name: &str) -> Result<Mutation> {
+    let known: Vec<&str> = mutation::MUTATION_NAMES.iter().map(|(name, _)| *name).collect();
+    Mutation::from_name(name).with_context(|| format!("expected one of {known:?}"))
 }

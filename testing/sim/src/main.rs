@@ -53,8 +53,9 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use checkers::{checker, counts, edge_cases, history, linearizability, lists, rng, workload};
+use clap::Parser as _;
 
-use arguments::{SimArguments, USAGE};
+use arguments::SimArguments;
 use explore::ExploreOptions;
 use plan::{SimPlan, SimWorkload};
 use run::OutputOptions;
@@ -67,19 +68,18 @@ fn main() -> ExitCode {
 }
 
 fn run_command() -> Result<ExitCode> {
-    let arguments = SimArguments::parse(std::env::args().skip(1))?;
     let SimArguments {
         seed,
         seeds,
         jobs,
-        prints_trace: should_print_trace,
+        prints_trace,
         log,
         mutation,
         scratch,
-        stops_on_failure: should_stop_on_failure,
-        runs_twice: should_run_twice,
+        stops_on_failure,
+        runs_twice,
         is_oracle,
-    } = arguments;
+    } = SimArguments::parse();
     if (is_oracle || mutation.is_some()) && !cfg!(debug_assertions) {
         anyhow::bail!("--oracle and --mutate require a debug build; release builds omit the hooks that they use");
     }
@@ -92,23 +92,20 @@ fn run_command() -> Result<ExitCode> {
         (Some(seed), None) => run::run(
             SimPlan::new(seed, workload, mutation),
             mutation,
-            OutputOptions {
-                prints_trace: should_print_trace,
-                log,
-            },
+            OutputOptions { prints_trace, log },
             scratch,
         ),
         (None, Some(seeds)) => explore::run_seeds(
             seeds,
             ExploreOptions {
-                jobs: jobs.unwrap_or(1),
+                jobs,
                 workload,
                 mutation,
-                stops_on_failure: should_stop_on_failure,
-                runs_twice: should_run_twice,
+                stops_on_failure,
+                runs_twice,
             },
         ),
-        (Some(_), Some(_)) | (None, None) => anyhow::bail!("specify either --seed or --seeds\n{USAGE}"),
+        (Some(_), Some(_)) | (None, None) => unreachable!("clap requires either --seed or --seeds"),
     }
 }
 

@@ -156,12 +156,12 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     if let Some(file) = tree.files().iter().find(|file| file.path == "xtask/Cargo.toml") {
         for dependency in parse_dependencies(&file.text)
             .iter()
-            .filter(|dependency| dependency.name != "anyhow")
+            .filter(|dependency| !["anyhow", "clap"].contains(&dependency.name))
         {
             findings.push(Finding::at(
                 file,
                 dependency.line,
-                format!("xtask may depend only on anyhow, not on `{}`", dependency.name),
+                format!("xtask may depend only on anyhow and clap, not on `{}`", dependency.name),
             ));
         }
     }

@@ -114,7 +114,7 @@ fn restricted_dependencies_and_unlisted_crates_are_reported() {
         "openraft",
     );
     assert_finding(
-        &[("xtask/Cargo.toml", "[dependencies]\nclap = \"4\"\n")],
+        &[("xtask/Cargo.toml", "[dependencies]\nregex = \"1\"\n")],
         "xtask/Cargo.toml:2:",
         "clap",
     );

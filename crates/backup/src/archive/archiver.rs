@@ -17,9 +17,9 @@ use std::time::{Duration, SystemTime};
 
 use common::duration;
 use futures_util::{StreamExt, stream};
+use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
-use service::{Service};
 use store::Node;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_name};
 use store::node::status::NodeStatus;

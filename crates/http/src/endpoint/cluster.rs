@@ -6,10 +6,10 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use common::duration;
 use command::entry::SettingsChange;
 use command::request::{Statement, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use common::duration;
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};

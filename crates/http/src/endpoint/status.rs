@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use common::duration;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use common::duration;
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{

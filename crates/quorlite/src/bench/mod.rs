@@ -23,17 +23,15 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use client::{ClientSettings, ClientTlsOptions, Endpoints, PORT_DEFAULT, Scheme};
+use clap::builder::{ArgPredicate, RangedU64ValueParser};
+use clap::{ArgAction, CommandFactory as _, Parser, ValueEnum, value_parser};
+use client::{ClientSettings, ClientTlsOptions, Credentials};
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
-use crate::bench::report::{Recorder, Report};
+use crate::arguments::{CredentialArguments, UsageError, allow_boolean_value, parse_duration, parse_endpoints};
+use crate::bench::report::{BenchFailure, Recorder, Report};
 use crate::bench::run::BenchConnection;
-use crate::bench::workload::{BenchWorkload, WORKLOADS, WorkloadGenerator};
-use crate::client::options::{PASSWORD_FILE_FLAG, USER_FLAG, flag, resolve_credentials};
+use crate::bench::workload::{BenchWorkload, WorkloadGenerator};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
-
-pub use crate::bench::report::BenchFailure;
 
 #[cfg(test)]
 mod tests;
@@ -44,20 +42,28 @@ const UNMEASURED_REQUEST_TIMEOUT: Duration = Duration::from_secs(660);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs `quorlite bench` with the arguments that follow the subcommand name.
+/// An error that ends `quorlite bench` without a report.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("could not prepare the benchmark tables at {address}: {failure}")]
+    Setup { address: String, failure: BenchFailure },
+    #[error("could not count the acknowledged writes: {0}")]
+    Verify(BenchFailure),
+}
+
+/// Runs `quorlite bench`.
 ///
 /// # Errors
 ///
-/// Returns [`Error`] if the arguments are invalid, or if setup or verification cannot be completed.
-pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
-    if args.first().is_some_and(|word| word == "--rqbench") {
-        return run_rqbench(&args[1..]);
-    }
+/// Fails if the options are invalid, or if setup or verification cannot be completed.
+pub fn main(mut options: BenchOptions) -> anyhow::Result<ExitCode> {
+    options.validate()?;
+    options.authorization = options
+        .credentials
+        .resolve()?
+        .map(authorization_header)
+        .unwrap_or_default();
     let mut out = io::stdout();
-    let Some(options) = BenchOptions::parse(args)? else {
-        out.write_all(usage_text().as_bytes())?;
-        return Ok(ExitCode::SUCCESS);
-    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))?;
     let report = outcome.to_report(&options);
@@ -215,129 +221,8 @@ fn setup_error(options: &BenchOptions, failure: BenchFailure) -> Error {
     }
 }
 
-/// Default for `--duration`.
-const DURATION_DEFAULT: Duration = Duration::from_secs(5);
-/// Default for `--warmup`.
-const WARMUP_DEFAULT: Duration = Duration::from_millis(500);
-/// Default request timeout. The value is high so that a server stall is reported as high latency rather than as an
-/// error.
-const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
-/// Default request timeout with `--failover-trace`. The value is low because a client that is still waiting for a
-/// failed node cannot notice that the cluster has recovered.
-const FAILOVER_TIMEOUT_DEFAULT: Duration = Duration::from_millis(500);
-
-static FLAGS: &[CliFlag] = &[
-    flag(
-        "addresses",
-        Some('a'),
-        Some("HOST:PORT,…"),
-        "node addresses; clients are distributed across them (default: 127.0.0.1:4001)",
-    ),
-    flag(
-        "clients",
-        Some('c'),
-        Some("N"),
-        "number of connections, each with one request in flight (default: 1)",
-    ),
-    flag(
-        "duration",
-        Some('d'),
-        Some("D"),
-        "duration of the measurement, e.g. 30s or 2m (default: 5s)",
-    ),
-    flag(
-        "requests",
-        Some('n'),
-        Some("N"),
-        "measure N requests instead of running for a fixed duration",
-    ),
-    flag(
-        "rate",
-        Some('r'),
-        Some("N"),
-        "send N requests per second regardless of latency (open loop)",
-    ),
-    flag(
-        "warmup",
-        Some('w'),
-        Some("D"),
-        "warmup time before the measurement (default: 500ms, or no warmup with --requests)",
-    ),
-    flag(
-        "level",
-        Some('l'),
-        Some("LEVEL"),
-        "read consistency level: none, weak, linearizable, strong or auto (default: weak)",
-    ),
-    flag(
-        "batch",
-        Some('b'),
-        Some("N"),
-        "rows per request in the \"bulk\" workload (default: 1000)",
-    ),
-    flag(
-        "rows",
-        None,
-        Some("N"),
-        "number of rows in the table that the \"big\" workload scans (default: 10000)",
-    ),
-    flag(
-        "keys",
-        Some('k'),
-        Some("N"),
-        "number of rows in the table that the \"read\" and \"mixed\" workloads query (default: 10000)",
-    ),
-    flag(
-        "reads",
-        None,
-        Some("PERCENT"),
-        "percentage of reads in the \"mixed\" workload (default: 90)",
-    ),
-    flag(
-        "seed",
-        None,
-        Some("N"),
-        "random seed for choosing the keys to read (default: 1)",
-    ),
-    flag(
-        "timeout",
-        Some('t'),
-        Some("D"),
-        "request timeout (default: 30s, or 500ms with --failover-trace)",
-    ),
-    flag(
-        "verify",
-        None,
-        None,
-        "after the run, check that all acknowledged rows exist",
-    ),
-    flag(
-        "keep-going",
-        None,
-        None,
-        "continue after a failed request, and switch to the next node if the current node is unavailable",
-    ),
-    flag(
-        "failover-trace",
-        None,
-        None,
-        "report the longest gap between acknowledged writes; implies --keep-going",
-    ),
-    flag("timeline", None, None, "also report results for each 100 ms window"),
-    flag(
-        "no-setup",
-        None,
-        None,
-        "do not create or fill the benchmark tables; they must already exist",
-    ),
-    flag("json", Some('j'), None, "print the report as JSON"),
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    flag("help", Some('h'), None, "show this help"),
-];
-
 /// Read consistency level.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ConsistencyLevel {
     /// Reads the local database without contacting the leader.
     None,
@@ -373,22 +258,6 @@ impl ConsistencyLevel {
             ConsistencyLevel::Auto => "auto",
         }
     }
-
-    fn parse(text: &str) -> Result<ConsistencyLevel, Error> {
-        let all = [
-            ConsistencyLevel::None,
-            ConsistencyLevel::Weak,
-            ConsistencyLevel::Linearizable,
-            ConsistencyLevel::Strong,
-            ConsistencyLevel::Auto,
-        ];
-        let unknown = || {
-            Error::Usage(format!(
-                "invalid --level {text:?}: expected none, weak, linearizable, strong or auto"
-            ))
-        };
-        all.into_iter().find(|level| level.name() == text).ok_or_else(unknown)
-    }
 }
 
 /// When the measurement ends.
@@ -400,311 +269,210 @@ pub enum RunLength {
     Requests(u64),
 }
 
-/// Command-line options of `quorlite bench`.
-#[derive(Debug, Clone)]
+/// Generate load and report throughput and latency.
+#[derive(Clone, Parser)]
+#[command(
+    args_override_self = true,
+    after_help = "Exit code: 0 on success; 1 after a failed request (without --keep-going), an incorrect response or a
+missing row; 2 for an invalid command line."
+)]
 pub struct BenchOptions {
-    /// The workload's name on the command line.
-    pub name: &'static str,
     /// The workload to run.
+    #[arg(value_name = "WORKLOAD")]
     pub kind: BenchWorkload,
-    /// `host:port` of each node.
+    /// Node addresses; clients are distributed across them.
+    #[arg(short, long, value_name = "HOST:PORT,…", action = ArgAction::Set, value_delimiter = ',', default_value = "127.0.0.1:4001")]
     pub addresses: Vec<String>,
-    /// Number of concurrent connections.
+    /// Number of connections, each with one request in flight.
+    #[arg(short, long, value_name = "N", default_value = "1", value_parser = RangedU64ValueParser::<usize>::from(1..))]
     pub clients: usize,
-    /// When the measurement ends.
-    pub length: RunLength,
-    /// Target requests per second (open loop). `None` means that each client sends its next request as soon as it
-    /// receives a response (closed loop).
+    /// Duration of the measurement, e.g. 30s or 2m.
+    #[arg(short, long, default_value = "5s", value_parser = parse_duration)]
+    duration: Duration,
+    /// Measure N requests instead of running for a fixed duration.
+    #[arg(short = 'n', long, value_name = "N", conflicts_with = "duration", value_parser = value_parser!(u64).range(1..))]
+    requests: Option<u64>,
+    /// Send N requests per second regardless of latency (open loop).
+    #[arg(short, long, value_name = "N")]
     pub rate: Option<f64>,
-    /// How long to send load before the measurement starts.
+    /// Warmup time before the measurement; with --requests, the default is no warmup.
+    #[arg(short, long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(default_value = "500ms", default_value_if("requests", ArgPredicate::IsPresent, "0"))]
     pub warmup: Duration,
     /// Read consistency level.
+    #[arg(short, long, default_value = "weak")]
     pub level: ConsistencyLevel,
-    /// Rows per bulk request.
+    /// Rows per request in the "bulk" workload.
+    #[arg(short, long, value_name = "N", default_value = "1000", value_parser = value_parser!(u64).range(1..))]
     pub batch: u64,
-    /// Number of rows in `bench_big`, the table that the `big` workload scans.
+    /// Number of rows in the table that the "big" workload scans.
+    #[arg(long, value_name = "N", default_value = "10000", value_parser = value_parser!(u64).range(1..))]
     pub rows: u64,
-    /// Number of rows in `bench_read`, the table for point reads.
+    /// Number of rows in the table that the "read" and "mixed" workloads query.
+    #[arg(short, long, value_name = "N", default_value = "10000", value_parser = value_parser!(u64).range(1..))]
     pub keys: u64,
-    /// Percentage of reads in the mixed workload.
+    /// Percentage of reads in the "mixed" workload.
+    #[arg(long = "reads", value_name = "PERCENT", default_value = "90", value_parser = value_parser!(u64).range(..=100))]
     pub read_percent: u64,
-    /// Seed for the random number generator that chooses the keys to read and, in the `mixed` workload, whether each
-    /// request is a read or a write.
+    /// Random seed for choosing the keys to read.
+    #[arg(long, value_name = "N", default_value = "1")]
     pub seed: u64,
-    /// The `Authorization` header line including CRLF, or empty if no user was given.
-    pub authorization: String,
-    /// Timeout for each workload request.
+    /// Request timeout; with --failover-trace, the default is 500ms.
+    // A long timeout reports a server stall as high latency rather than as an error. However, a client that is still
+    // waiting for a failed node cannot notice that the cluster has recovered.
+    #[arg(short, long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(default_value = "30s", default_value_if("failover_trace", "true", "500ms"))]
     pub timeout: Duration,
-    /// Whether to check after the run that all acknowledged rows exist.
+    /// After the run, check that all acknowledged rows exist.
+    #[arg(long, conflicts_with = "setup")]
     pub verify: bool,
-    /// Whether to continue after a failed request.
+    /// Continue after a failed request, and switch to the next node if the current node is unavailable.
+    #[arg(long, default_value_if("failover_trace", "true", "true"))]
     pub keep_going: bool,
-    /// Whether to report the longest gap between acknowledged writes.
+    /// Report the longest gap between acknowledged writes; implies --keep-going.
+    #[arg(long)]
     pub failover_trace: bool,
-    /// Whether to report results for each 100 ms window.
+    /// Also report results for each 100 ms window.
+    #[arg(long)]
     pub timeline: bool,
-    /// Whether to create and fill the benchmark tables before the run.
+    /// Do not create or fill the benchmark tables; they must already exist.
+    #[arg(long = "no-setup", action = ArgAction::SetFalse)]
     pub setup: bool,
-    /// Whether to print the report as JSON.
+    /// Print the report as JSON.
+    #[arg(short, long)]
     pub json: bool,
+    #[command(flatten)]
+    credentials: CredentialArguments,
+    /// The `Authorization` header line including CRLF, or empty if there are no credentials.
+    #[arg(skip)]
+    pub authorization: String,
 }
 
 impl BenchOptions {
-    /// Parses the command line. Returns `None` for `--help`.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Usage`] if the workload is missing or a flag is invalid.
-    pub fn parse(args: &[String]) -> Result<Option<BenchOptions>, Error> {
-        let arguments = CliArgs::parse(FLAGS, args)?;
-        if arguments.is_set("help") {
-            return Ok(None);
-        }
-        let options = resolve_options(&arguments)?;
-        options.validate()?;
-        Ok(Some(options))
+    /// Returns when the measurement ends.
+    pub fn length(&self) -> RunLength {
+        self.requests
+            .map_or(RunLength::Time(self.duration), RunLength::Requests)
     }
 
-    fn validate(&self) -> Result<(), Error> {
-        let reject_if = |is_invalid: bool, text: &str| {
-            if is_invalid {
-                Err(Error::Usage(text.to_owned()))
-            } else {
-                Ok(())
-            }
+    fn validate(&self) -> Result<(), UsageError> {
+        let problem = if self.addresses.iter().any(|address| !address.contains(':')) {
+            "--addresses must be a comma-separated list of host:port"
+        } else if self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0) {
+            "--rate must be greater than 0"
+        } else if (self.verify || self.failover_trace) && !self.kind.has_writes() {
+            "--verify and --failover-trace require a workload that writes"
+        } else {
+            return Ok(());
         };
-        reject_if(self.clients == 0, "--clients must be at least 1")?;
-        reject_if(self.length == RunLength::Requests(0), "--requests must be at least 1")?;
-        reject_if(self.batch == 0, "--batch must be at least 1")?;
-        reject_if(self.rows == 0 || self.keys == 0, "--rows and --keys must be at least 1")?;
-        reject_if(self.read_percent > 100, "--reads must be between 0 and 100")?;
-        reject_if(
-            self.addresses.iter().any(|address| !address.contains(':')),
-            "--addresses must be a comma-separated list of host:port",
-        )?;
-        reject_if(
-            self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0),
-            "--rate must be greater than 0",
-        )?;
-        reject_if(
-            self.verify && !self.kind.has_writes(),
-            "--verify requires a workload that writes",
-        )?;
-        reject_if(self.verify && !self.setup, "--verify cannot be used with --no-setup")?;
-        reject_if(
-            self.failover_trace && !self.kind.has_writes(),
-            "--failover-trace requires a workload that writes",
-        )
+        Err(UsageError(problem.to_owned()))
     }
 }
 
-fn resolve_options(arguments: &CliArgs) -> Result<BenchOptions, Error> {
-    let (name, kind) = find_workload(&arguments.positional)?;
-    let requests = arguments.number("requests")?;
-    let duration = arguments.duration("duration")?;
-    if requests.is_some() && duration.is_some() {
-        return Err(Error::Usage(
-            "--duration and --requests are mutually exclusive".to_owned(),
-        ));
+fn authorization_header(credentials: Credentials) -> String {
+    match credentials {
+        Credentials::Token(token) => format!("Authorization: Bearer {token}\r\n"),
+        Credentials::Password { user, password } => {
+            format!(
+                "Authorization: Basic {}\r\n",
+                BASE64_STANDARD.encode(format!("{user}:{password}"))
+            )
+        }
     }
-    let length = requests.map_or(
-        RunLength::Time(duration.unwrap_or(DURATION_DEFAULT)),
-        RunLength::Requests,
-    );
-    let failover_trace = arguments.is_set("failover-trace");
-    Ok(BenchOptions {
-        name,
-        kind,
-        addresses: arguments
-            .value("addresses")
-            .unwrap_or("127.0.0.1:4001")
-            .split(',')
-            .map(str::to_owned)
-            .collect(),
-        clients: arguments.number("clients")?.unwrap_or(1),
-        length,
-        rate: arguments.number("rate")?,
-        warmup: arguments.duration("warmup")?.unwrap_or(if requests.is_some() {
-            Duration::ZERO
-        } else {
-            WARMUP_DEFAULT
-        }),
-        level: ConsistencyLevel::parse(arguments.value("level").unwrap_or("weak"))?,
-        batch: arguments.number("batch")?.unwrap_or(1000),
-        rows: arguments.number("rows")?.unwrap_or(10_000),
-        keys: arguments.number("keys")?.unwrap_or(10_000),
-        read_percent: arguments.number("reads")?.unwrap_or(90),
-        seed: arguments.number("seed")?.unwrap_or(1),
-        authorization: resolve_credentials(arguments)?
-            .map(authorization_header)
-            .unwrap_or_default(),
-        timeout: arguments.duration("timeout")?.unwrap_or(if failover_trace {
-            FAILOVER_TIMEOUT_DEFAULT
-        } else {
-            TIMEOUT_DEFAULT
-        }),
-        verify: arguments.is_set("verify"),
-        keep_going: arguments.is_set("keep-going") || failover_trace,
-        failover_trace,
-        timeline: arguments.is_set("timeline"),
-        setup: !arguments.is_set("no-setup"),
-        json: arguments.is_set("json"),
-    })
 }
 
-fn authorization_header((name, password): (String, String)) -> String {
-    let credentials = BASE64_STANDARD.encode(format!("{name}:{password}"));
-    format!("Authorization: Basic {credentials}\r\n")
+/// Send the same statement repeatedly, one request at a time.
+#[derive(Parser)]
+#[command(name = "rqbench", no_binary_name = true, args_override_self = true)]
+#[command(
+    mut_arg("is_transaction", allow_boolean_value),
+    mut_arg("is_queued", allow_boolean_value)
+)]
+struct RqbenchArguments {
+    /// Node address.
+    #[arg(short, alias = "a", value_name = "HOST:PORT", default_value = "localhost:4001")]
+    address: String,
+    /// Number of requests.
+    #[arg(short = 'n', alias = "n", value_name = "N", default_value = "100")]
+    requests: u64,
+    /// Copies of the statement in each request.
+    #[arg(short, alias = "b", value_name = "N", default_value = "1")]
+    batch_size: usize,
+    /// Report progress every N requests; 0 disables progress reports.
+    #[arg(short = 'm', alias = "m", value_name = "N", default_value = "0")]
+    report_every: u64,
+    /// Use a transaction for each request.
+    #[arg(short = 'x', alias = "x")]
+    is_transaction: bool,
+    /// Use queued writes.
+    #[arg(short = 'q', alias = "q")]
+    is_queued: bool,
+    /// Transport to use; only http is supported.
+    #[arg(short, alias = "t", default_value = "http")]
+    transport: String,
+    /// Endpoint to use.
+    #[arg(short, alias = "p", default_value = "/db/execute")]
+    path: String,
+    /// Statement to execute once before the run.
+    #[arg(short = 'o', alias = "o", value_name = "SQL")]
+    setup_sql: Option<String>,
+    /// The statement to send. Further arguments are ignored.
+    sql: Vec<String>,
 }
-
-fn find_workload(args: &[String]) -> Result<(&'static str, BenchWorkload), Error> {
-    let [word] = args else {
-        return Err(Error::Usage(format!(
-            "specify exactly one workload: {}",
-            workload_names()
-        )));
-    };
-    let found = WORKLOADS.iter().find(|(name, ..)| name == word);
-    let (name, kind, _) = found.ok_or_else(|| {
-        Error::Usage(format!(
-            "unknown workload {word:?}: expected one of {}",
-            workload_names()
-        ))
-    })?;
-    Ok((name, *kind))
-}
-
-fn workload_names() -> String {
-    WORKLOADS.iter().map(|(name, ..)| *name).collect::<Vec<_>>().join(", ")
-}
-
-/// Returns the text of `--help`.
-fn usage_text() -> String {
-    let workloads: String = WORKLOADS
-        .iter()
-        .map(|(name, _, text)| format!("  {name:8} {text}\n"))
-        .collect();
-    format!(
-        "usage: quorlite bench WORKLOAD [flags]\n\n\
-         workloads:\n\
-         {workloads}\n\
-         flags:\n\
-         {}\n\
-         Exit code: 0 on success; 1 after a failed request (without --keep-going), an incorrect response or a\n\
-         missing row; 2 for an invalid command line.\n",
-        format_help(FLAGS)
-    )
-}
-
-#[rustfmt::skip]
-const RQBENCH_FLAGS: &[CliFlag] = &[
-    CliFlag { long: "a", short: Some('a'), value: Some("HOST:PORT"), help: "node address (default: localhost:4001)" },
-    CliFlag { long: "n", short: Some('n'), value: Some("N"), help: "number of requests (default: 100)" },
-    CliFlag { long: "b", short: Some('b'), value: Some("N"), help: "copies of the statement in each request (default: 1)" },
-    CliFlag { long: "m", short: Some('m'), value: Some("N"), help: "report progress every N requests (default: 0, which disables progress reports)" },
-    CliFlag { long: "x", short: Some('x'), value: None, help: "use a transaction for each request" },
-    CliFlag { long: "q", short: Some('q'), value: None, help: "use queued writes" },
-    CliFlag { long: "t", short: Some('t'), value: Some("TRANSPORT"), help: "transport to use; only http is supported" },
-    CliFlag { long: "p", short: Some('p'), value: Some("PATH"), help: "endpoint to use (default: /db/execute)" },
-    CliFlag { long: "o", short: Some('o'), value: Some("SQL"), help: "statement to execute once before the run" },
-    CliFlag { long: "help", short: Some('h'), value: None, help: "show this help" },
-];
 
 /// Request timeout for `rqbench`.
 const RQBENCH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The client and the settings for one invocation of `rqbench`.
-struct RqbenchRun<'a> {
-    client: ApiClient,
-    path: String,
-    body: String,
-    is_queued: bool,
-    requests: u64,
-    report_every: u64,
-    batch_size: u64,
-    setup_sql: Option<&'a str>,
-}
-
-/// Runs the rqlite-compatible `rqbench`, which sends the same statement repeatedly, one request at a time.
+/// Runs the rqlite-compatible `rqbench`.
 ///
 /// # Errors
 ///
-/// Fails if a flag is invalid or stdout is closed.
+/// Fails if the HTTP client cannot be created or stdout is closed.
 pub fn run_rqbench(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = CliArgs::parse(RQBENCH_FLAGS, args)?;
-    let usage = format!("usage: rqbench [arguments] SQL\n\n{}", format_help(RQBENCH_FLAGS));
-    if arguments.is_set("help") {
-        io::stdout().write_all(usage.as_bytes())?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let [sql, ..] = arguments.positional.as_slice() else {
-        io::stderr().write_all(usage.as_bytes())?;
+    let arguments = RqbenchArguments::parse_from(args);
+    let Some(sql) = arguments.sql.first() else {
+        write!(io::stderr(), "{}", RqbenchArguments::command().render_help())?;
         return Ok(ExitCode::FAILURE);
     };
-    let mut out = io::stdout();
-    if let Some(transport) = arguments.value("t").filter(|transport| *transport != "http") {
-        writeln!(out, "Unsupported protocol: {transport}")?;
+    if arguments.transport != "http" {
+        writeln!(io::stdout(), "Unsupported protocol: {}", arguments.transport)?;
     }
-    let outcome = RqbenchRun::new(&arguments, sql)?.run();
-    if let Err(failure) = outcome {
-        writeln!(out, "{failure}")?;
+    let client = ApiClient::new(ClientSettings {
+        endpoints: parse_endpoints("-a", &arguments.address)?,
+        credentials: None,
+        timeout: RQBENCH_TIMEOUT,
+        tls: ClientTlsOptions::default(),
+    })?;
+    if let Err(failure) = arguments.run(&client, sql) {
+        writeln!(io::stdout(), "{failure}")?;
         return Ok(ExitCode::FAILURE);
     }
     Ok(ExitCode::SUCCESS)
 }
 
-impl<'a> RqbenchRun<'a> {
-    fn new(arguments: &'a CliArgs, sql: &str) -> anyhow::Result<RqbenchRun<'a>> {
-        let mut target = Endpoints::new(Scheme::Http, "localhost", 4001);
-        if let Some(address) = arguments.value("a") {
-            target.hosts.clear();
-            target.add_hosts(address, PORT_DEFAULT);
-        }
-        let settings = ClientSettings {
-            endpoints: target,
-            credentials: None,
-            timeout: RQBENCH_TIMEOUT,
-            tls: ClientTlsOptions::default(),
-        };
-        let mut path = arguments
-            .value("p")
-            .unwrap_or("/db/execute")
-            .trim_start_matches('/')
-            .to_owned();
-        for (flag, parameter) in [("x", "transaction"), ("q", "queue")] {
-            if arguments.is_set(flag) {
+impl RqbenchArguments {
+    fn run(&self, client: &ApiClient, sql: &str) -> Result<(), ClientError> {
+        let mut path = self.path.trim_start_matches('/').to_owned();
+        for (is_set, parameter) in [(self.is_transaction, "transaction"), (self.is_queued, "queue")] {
+            if is_set {
                 path.push(if path.contains('?') { '&' } else { '?' });
                 path.push_str(parameter);
             }
         }
-        let batch_size = arguments.number::<u64>("b")?.unwrap_or(1);
-        let statements: Vec<&str> = (0..batch_size).map(|_| sql).collect();
-        Ok(RqbenchRun {
-            client: ApiClient::new(settings)?,
-            path,
-            body: serde_json::Value::from(statements).to_string(),
-            is_queued: arguments.is_set("q"),
-            requests: arguments.number("n")?.unwrap_or(100),
-            report_every: arguments.number("m")?.unwrap_or(0),
-            batch_size,
-            setup_sql: arguments.value("o"),
-        })
-    }
-
-    fn run(&self) -> Result<(), ClientError> {
+        let body = serde_json::Value::from(vec![sql; self.batch_size]).to_string();
         let mut out = io::stdout();
         let mut print = |text: String| writeln!(out, "{text}").map_err(ClientError::Output);
-        if let Some(sql) = self.setup_sql {
-            self.send("db/execute", &serde_json::Value::from(vec![sql]).to_string())?;
+        if let Some(sql) = &self.setup_sql {
+            Self::send(client, "db/execute", &serde_json::json!([sql]).to_string())?;
         }
-        print(format!("Test target: {}/{}", self.client.url(), self.path))?;
+        print(format!("Test target: {}/{path}", client.url()))?;
         if self.is_queued {
             print("using queued write tester".to_owned())?;
         }
         let started = Instant::now();
         for count in 1..=self.requests {
             let sent = Instant::now();
-            self.send(&self.path, &self.body)?;
+            Self::send(client, &path, &body)?;
             if self.report_every > 0 && count % self.report_every == 0 {
                 print(format!("{count} requests completed in {:?}", sent.elapsed()))?;
             }
@@ -712,7 +480,7 @@ impl<'a> RqbenchRun<'a> {
         let total = started.elapsed();
         if self.is_queued {
             let sent = Instant::now();
-            self.send("db/execute?queue&wait", "[]")?;
+            Self::send(client, "db/execute?queue&wait", "[]")?;
             print(format!("Queued tester wait request took {:?}", sent.elapsed()))?;
         }
         let rate = self.requests as f64 / total.as_secs_f64();
@@ -722,9 +490,8 @@ impl<'a> RqbenchRun<'a> {
     }
 
     /// Posts `body` to `path`. Fails if the request or any of its statements reports an error.
-    fn send(&self, path: &str, body: &str) -> Result<(), ClientError> {
-        let response = self
-            .client
+    fn send(client: &ApiClient, path: &str, body: &str) -> Result<(), ClientError> {
+        let response = client
             .send(&OutgoingRequest::post(path, Upload::json(body.to_owned())))?
             .error_for_status()?
             .json()?;

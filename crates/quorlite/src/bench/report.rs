@@ -123,7 +123,7 @@ impl Report<'_> {
             )
         });
         let mut report = json!({
-            "workload": options.name,
+            "workload": options.kind.name(),
             "clients": options.clients,
             "rate": options.rate,
             "valid": self.is_valid(),
@@ -205,7 +205,8 @@ impl Report<'_> {
         let seconds = self.recorder.elapsed().as_secs_f64();
         format!(
             "{}{level}, {} clients, {pace}, {seconds:.2} s",
-            options.name, options.clients
+            options.kind.name(),
+            options.clients
         )
     }
 

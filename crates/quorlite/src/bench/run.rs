@@ -65,7 +65,7 @@ impl LoadPlan {
     pub fn new(options: &BenchOptions) -> LoadPlan {
         LoadPlan {
             warmup: options.warmup,
-            length: options.length,
+            length: options.length(),
             rate: options.rate,
             keep_going: options.keep_going,
         }

@@ -2,9 +2,10 @@
 
 use super::*;
 
-fn parse_options(line: &str) -> Result<BenchOptions, Error> {
-    let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    BenchOptions::parse(&words).map(|options| options.expect("the command line should not contain --help"))
+fn parse_options(line: &str) -> anyhow::Result<BenchOptions> {
+    let options = BenchOptions::try_parse_from(["bench"].into_iter().chain(line.split_whitespace()))?;
+    options.validate()?;
+    Ok(options)
 }
 
 #[test]
@@ -13,8 +14,8 @@ fn workload_without_flags_uses_defaults() {
     assert_eq!((options.kind, options.clients), (BenchWorkload::Write, 1));
     assert_eq!(options.addresses, ["127.0.0.1:4001"]);
     assert_eq!(
-        (options.length, options.warmup),
-        (RunLength::Time(DURATION_DEFAULT), WARMUP_DEFAULT)
+        (options.length(), options.warmup),
+        (RunLength::Time(Duration::from_secs(5)), Duration::from_millis(500))
     );
     assert!(options.rate.is_none() && options.setup && !options.keep_going && !options.json);
 }
@@ -29,7 +30,7 @@ fn flags_override_defaults() {
         (64, Some(500.5), ConsistencyLevel::Strong)
     );
     assert_eq!(
-        (options.length, options.warmup),
+        (options.length(), options.warmup),
         (RunLength::Time(Duration::from_secs(2)), Duration::from_secs(1))
     );
     assert_eq!((options.keys, options.json), (77, true));
@@ -39,7 +40,7 @@ fn flags_override_defaults() {
 fn request_count_disables_default_warmup() {
     let options = parse_options("bulk -n 10 -b 500").unwrap();
     assert_eq!(
-        (options.length, options.warmup, options.batch),
+        (options.length(), options.warmup, options.batch),
         (RunLength::Requests(10), Duration::ZERO, 500)
     );
     assert_eq!(
@@ -52,38 +53,30 @@ fn request_count_disables_default_warmup() {
 fn failover_trace_implies_keep_going_and_short_timeout() {
     let options = parse_options("write --failover-trace").unwrap();
     assert!(options.keep_going);
-    assert_eq!(options.timeout, FAILOVER_TIMEOUT_DEFAULT);
+    assert_eq!(options.timeout, Duration::from_millis(500));
 }
 
 #[test]
 fn invalid_arguments_are_rejected_with_a_reason() {
     for (line, text) in [
-        ("", "specify exactly one workload: write, bulk"),
-        ("write read", "specify exactly one workload"),
-        ("wrote", "unknown workload \"wrote\""),
+        ("", "<WORKLOAD>"),
+        ("write read", "unexpected argument 'read'"),
+        ("wrote", "write, bulk"),
         ("write -c 0", "--clients"),
-        ("write -c many", "--clients: invalid or out-of-range number \"many\""),
-        ("write -d 5x", "--duration: invalid duration \"5x\""),
-        ("write -n 5 -d 5s", "mutually exclusive"),
+        ("write -c many", "'many' for '--clients"),
+        ("write -d 5x", "'5x' for '--duration"),
+        ("write -n 5 -d 5s", "cannot be used with"),
         ("write -r 0", "--rate"),
         ("write -n 0", "--requests"),
         ("write -a localhost", "--addresses"),
         ("read -l sure", "--level"),
-        ("read --verify", "--verify requires a workload that writes"),
+        ("read --verify", "require a workload that writes"),
         ("write --verify --no-setup", "--verify"),
         ("read --failover-trace", "--failover-trace"),
         ("mixed --reads 101", "--reads"),
-        ("write --nope", "undefined option --nope"),
+        ("write --nope", "unexpected argument '--nope'"),
     ] {
-        let error = parse_options(line).unwrap_err();
+        let error = parse_options(line).err().unwrap();
         assert!(error.to_string().contains(text), "{line:?}: {error}");
     }
-}
-
-#[test]
-fn help_lists_every_workload_and_flag() {
-    assert!(BenchOptions::parse(&["--help".to_owned()]).unwrap().is_none());
-    let text = usage_text();
-    assert!(WORKLOADS.iter().all(|(name, ..)| text.contains(name)));
-    assert!(FLAGS.iter().all(|flag| text.contains(flag.long)));
 }

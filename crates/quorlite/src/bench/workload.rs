@@ -24,57 +24,28 @@ mod tests {
 }
 
 /// The type of workload.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum BenchWorkload {
-    /// Inserts one row per request. The row is durable before the server responds.
+    /// Insert one row per request; each row is durable before it is acknowledged.
     Write,
-    /// Inserts many rows per request, in one transaction.
+    /// Insert many rows per request in one transaction (see --batch).
     Bulk,
-    /// Inserts one row per request through the node's write queue.
+    /// Insert one row per request through the write queue, then wait for the queue to drain.
     Queued,
-    /// Reads one row by its key.
+    /// Read one row by a random key (see --keys and --level).
     Read,
-    /// Reads all rows of a large table.
+    /// Read a whole five-column table (see --rows and --level).
     Big,
-    /// Mixes point reads with single-row inserts.
+    /// Mix point reads with single-row inserts (see --reads).
     Mixed,
 }
 
-/// The name, kind and help text of each workload.
-pub const WORKLOADS: &[(&str, BenchWorkload, &str)] = &[
-    (
-        "write",
-        BenchWorkload::Write,
-        "insert one row per request; each row is durable before it is acknowledged",
-    ),
-    (
-        "bulk",
-        BenchWorkload::Bulk,
-        "insert many rows per request in one transaction (see --batch)",
-    ),
-    (
-        "queued",
-        BenchWorkload::Queued,
-        "insert one row per request through the write queue, then wait for the queue to drain",
-    ),
-    (
-        "read",
-        BenchWorkload::Read,
-        "read one row by a random key (see --keys and --level)",
-    ),
-    (
-        "big",
-        BenchWorkload::Big,
-        "read a whole five-column table (see --rows and --level)",
-    ),
-    (
-        "mixed",
-        BenchWorkload::Mixed,
-        "mix point reads with single-row inserts (see --reads)",
-    ),
-];
-
 impl BenchWorkload {
+    /// Returns the workload's name on the command line.
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
     /// Returns whether the workload reads rows.
     pub fn has_reads(self) -> bool {
         match self {

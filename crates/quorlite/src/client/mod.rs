@@ -13,7 +13,6 @@
 //! the request was sent, the client cannot know whether the request took effect, and a retry could run an `INSERT`
 //! twice.
 
-pub mod options;
 pub mod upload;
 
 use std::cell::{Cell, RefCell};

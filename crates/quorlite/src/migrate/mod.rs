@@ -18,96 +18,65 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde::Serialize;
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
+use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
 use crate::client::ApiClient;
-use crate::client::options::{
-    self, ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG,
-    PASSWORD_FILE_FLAG, PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag,
-};
 use crate::migrate::files::Migration;
 use crate::migrate::request::{Batch, Options, query, text_at};
 
-const USAGE: &str = "usage: quorlite migrate [options] DIRECTORY         apply the pending migrations\n       \
-                     quorlite migrate status [options] DIRECTORY  list applied and pending migrations\n";
+const USAGE: &str = "quorlite migrate [OPTIONS] DIRECTORY         apply the pending migrations
+       quorlite migrate status [OPTIONS] DIRECTORY  list applied and pending migrations";
 
-const FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    flag(
-        "dry-run",
-        None,
-        None,
-        "report what the pending migrations would change, without changing anything",
-    ),
-    flag(
-        "baseline",
-        None,
-        Some("NAME"),
-        "record the migrations up to and including NAME as applied, without running them",
-    ),
-    flag("json", None, None, "print the result as a JSON object"),
-    flag(
-        "skip-foreign-key-check",
-        None,
-        None,
-        "do not check that a migration adds no foreign key violations",
-    ),
-    flag(
-        "timeout",
-        Some('t'),
-        Some("DURATION"),
-        "time limit for each migration, or for a whole dry run (default: 1h)",
-    ),
-    HOST_FLAG,
-    PORT_FLAG,
-    ALTERNATIVES_FLAG,
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    SCHEME_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-];
-
-const TIMEOUT_DEFAULT: Duration = Duration::from_secs(3600);
+/// Apply schema migrations.
+#[derive(clap::Args)]
+#[command(override_usage = USAGE)]
+pub struct MigrateArguments {
+    /// The directory, optionally preceded by `status`. Options can appear anywhere among these arguments.
+    #[arg(hide = true)]
+    positional: Vec<String>,
+    /// Report what the pending migrations would change, without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    /// Record the migrations up to and including NAME as applied, without running them.
+    #[arg(long, value_name = "NAME")]
+    baseline: Option<String>,
+    /// Print the result as a JSON object.
+    #[arg(long)]
+    json: bool,
+    /// Do not check that a migration adds no foreign key violations.
+    #[arg(long)]
+    skip_foreign_key_check: bool,
+    /// Time limit for each migration, or for a whole dry run.
+    #[arg(short, long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
+    timeout: Duration,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
 
 /// Runs `quorlite migrate`.
 ///
 /// # Errors
 ///
 /// Fails if a migration fails, or if an applied migration has changed. Earlier migrations stay applied.
-pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = CliArgs::parse(FLAGS, args)?;
-    arguments.reject_duplicates()?;
-    if arguments.is_set("help") {
-        write!(std::io::stdout(), "{USAGE}\n{}", format_help(FLAGS))?;
-        return Ok(ExitCode::SUCCESS);
-    }
+pub fn main(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
     let positional: Vec<&str> = arguments.positional.iter().map(String::as_str).collect();
-    let (directory, action) = match (
-        &positional[..],
-        arguments.is_set("dry-run"),
-        arguments.value("baseline"),
-    ) {
+    let (directory, action) = match (&positional[..], arguments.dry_run, &arguments.baseline) {
         (["status", directory], false, None) => (directory, Action::Status),
-        (["status"], ..) => return Err(Error::Usage(USAGE.trim_end().to_owned()).into()),
+        (["status"], ..) => return Err(UsageError(format!("expected one directory\nUsage: {USAGE}")).into()),
         ([directory], false, None) => (directory, Action::Apply),
         ([directory], true, None) => (directory, Action::DryRun),
         ([directory], false, Some(name)) => (directory, Action::Baseline(name)),
         ([_] | ["status", _], ..) => {
-            return Err(Error::Usage("status, --dry-run and --baseline cannot be combined".to_owned()).into());
+            return Err(UsageError("status, --dry-run and --baseline cannot be combined".to_owned()).into());
         }
-        _ => return Err(Error::Usage(USAGE.trim_end().to_owned()).into()),
+        _ => return Err(UsageError(format!("expected one directory\nUsage: {USAGE}")).into()),
     };
-    let endpoints = options::parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
     let mut migrator = Migrator {
-        client: ApiClient::new(options::parse_client_settings(&arguments, endpoints)?)?,
+        client: ApiClient::new(arguments.connection.resolve()?)?,
         options: Options {
-            timeout: arguments.duration("timeout")?.unwrap_or(TIMEOUT_DEFAULT),
-            checks_foreign_keys: !arguments.is_set("skip-foreign-key-check"),
+            timeout: arguments.timeout,
+            checks_foreign_keys: !arguments.skip_foreign_key_check,
         },
-        is_json: arguments.is_set("json"),
+        is_json: arguments.json,
         report: Report::default(),
     };
     // Ctrl-C closes the connection, which makes the server cancel the running migration.

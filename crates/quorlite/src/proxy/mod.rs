@@ -56,78 +56,36 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
-use crate::client::options::{
-    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG,
-    PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
-};
+use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::proxy::nodes::NodePool;
 
 #[cfg(test)]
 mod tests;
 
-const FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    flag(
-        "listen",
-        Some('l'),
-        Some("ADDRESS"),
-        "address to listen on: HOST:PORT or the path of a Unix socket (default: 127.0.0.1:4000)",
-    ),
-    HOST_FLAG,
-    PORT_FLAG,
-    ALTERNATIVES_FLAG,
-    flag(
-        "retry-timeout",
-        None,
-        Some("DURATION"),
-        "how long to retry a request before returning an error to the client (default: 30s)",
-    ),
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    SCHEME_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-];
+/// Forward HTTP requests to an available node, with automatic failover.
+#[derive(clap::Args)]
+pub struct ProxyArguments {
+    /// Address to listen on: HOST:PORT or the path of a Unix socket.
+    #[arg(short, long, value_name = "ADDRESS", default_value = "127.0.0.1:4000")]
+    listen: String,
+    /// How long to retry a request before returning an error to the client.
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
+    retry_timeout: Duration,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
 
-const DEFAULT_LISTEN_ADDRESS: &str = "127.0.0.1:4000";
-
-/// Default time limit for retrying a request.
-const DEFAULT_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Runs `quorlite proxy` with the given command-line arguments until it receives SIGTERM or SIGINT.
+/// Runs `quorlite proxy` until it receives SIGTERM or SIGINT.
 ///
 /// # Errors
 ///
-/// Fails if the command line is invalid ([`Error::Usage`]), if a certificate is invalid, or if the listen address
-/// cannot be bound.
-pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = CliArgs::parse(FLAGS, args)?;
-    arguments.reject_duplicates()?;
-    if arguments.is_set("help") {
-        let usage = format!(
-            "usage: quorlite proxy [options]\n\n\
-             Forwards HTTP requests to an available node, with automatic failover.\n\n\
-             {}",
-            format_help(FLAGS)
-        );
-        io::stdout().write_all(usage.as_bytes())?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    if let Some(word) = arguments.positional.first() {
-        return Err(Error::Usage(format!(
-            "proxy: unexpected argument {word:?}; specify the nodes with --host and --alternatives"
-        ))
-        .into());
-    }
-    let target = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let address = arguments.value("listen").unwrap_or(DEFAULT_LISTEN_ADDRESS);
-    let retry_timeout = arguments.duration("retry-timeout")?.unwrap_or(DEFAULT_RETRY_TIMEOUT);
-    let settings = parse_client_settings(&arguments, target)?;
-    serve(&settings, address, retry_timeout)
+/// Fails if an option or a certificate is invalid, or if the listen address cannot be bound.
+pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
+    serve(
+        &arguments.connection.resolve()?,
+        &arguments.listen,
+        arguments.retry_timeout,
+    )
 }
 
 fn serve(settings: &client::ClientSettings, listen: &str, retry_timeout: Duration) -> anyhow::Result<ExitCode> {

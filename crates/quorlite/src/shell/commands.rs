@@ -709,7 +709,7 @@ fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), Client
         return session.print(&format!("{}s", session.settings.timeout.as_secs_f64()));
     }
     let invalid = || ClientError::Usage(format!("invalid duration '{argument}'. Use a value such as 90s or 10m"));
-    session.settings.timeout = parse_duration(argument).ok_or_else(invalid)?;
+    session.settings.timeout = parse_duration(argument).ok().ok_or_else(invalid)?;
     Ok(())
 }
 

@@ -25,13 +25,13 @@ mod transfer;
 use std::io::{self, IsTerminal as _, Write};
 use std::process::ExitCode;
 use std::rc::Rc;
+use std::time::Duration;
 
-use crate::Error;
-use crate::arguments::{CliArgs, CliFlag, format_help};
-use crate::client::options::{
-    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG,
-    PORT_FLAG, PREFIX_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
-};
+use clap::error::{ContextKind, ErrorKind};
+use clap::{FromArgMatches as _, Parser};
+use client::ClientSettings;
+
+use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
 use crate::client::{ApiClient, ClientError, OutgoingRequest};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::script::LineReader;
@@ -42,38 +42,113 @@ pub use crate::shell::session::ProgramName;
 #[cfg(test)]
 mod tests;
 
-/// Runs the shell with the given command-line arguments.
-pub fn main(name: ProgramName, args: &[String]) -> ExitCode {
-    let options = match Options::parse(args) {
-        Ok(options) => options,
-        Err(error) => {
-            let _ = writeln!(io::stderr(), "ERR! {error}");
-            return exit_code(name == ProgramName::Quorlite);
-        }
-    };
-    let result = if options.is_help {
-        print_and_flush(&usage_text())
-    } else if options.is_version {
-        print_and_flush(&version_text())
-    } else if let (ProgramName::Quorlite, Some(arg)) = (name, options.positional.first()) {
-        let _ = writeln!(
-            io::stderr(),
-            "ERR! unexpected argument {arg:?}; use -e to run a statement or dot command, or -H to set the host"
-        );
-        return ExitCode::FAILURE;
-    } else {
-        return run(name, options);
-    };
-    exit_code(result.is_err())
+/// Run SQL and dot commands on a Quorlite or rqlite cluster.
+#[derive(Parser)]
+#[command(name = "rqlite")]
+pub struct ShellArguments {
+    /// Run SQL or a dot command and exit; repeat the flag to run several commands in order; the shell exits with code 1
+    /// at the first error.
+    #[arg(short = 'e', long = "execute", value_name = "SQL")]
+    statements: Vec<String>,
+    /// Output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote or tsv.
+    #[arg(short, long, value_parser = parse_mode, default_value_ifs([("csv", "true", "csv"), ("json", "true", "json")]))]
+    mode: Option<OutputMode>,
+    /// Same as --mode csv.
+    #[arg(long)]
+    csv: bool,
+    /// Same as --mode json.
+    #[arg(long)]
+    json: bool,
+    /// Continue a script after an error; the exit code is still 1.
+    #[arg(long = "continue-on-error")]
+    continues_on_error: bool,
+    /// Timeout for an HTTP response, e.g. 10s or 2m (default: 30s; none for a write).
+    #[arg(short = 't', long, value_name = "DURATION", value_parser = parse_duration)]
+    http_timeout: Option<Duration>,
+    /// URL path prefix of nodes behind a reverse proxy.
+    #[arg(short = 'P', long, value_name = "PATH", default_value = "/")]
+    prefix: String,
+    /// Print the version.
+    #[arg(short = 'v', long = "version")]
+    is_version: bool,
+    /// Arguments that are not options, which rqlite's shell ignores.
+    #[arg(hide = true)]
+    positional: Vec<String>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
 }
 
-fn run(name: ProgramName, options: Options) -> ExitCode {
+impl ShellArguments {
+    /// Parses `args` with `command`, which must include these options. As in rqlite's shell, a repeated option
+    /// overrides the earlier value.
+    fn parse_with(command: clap::Command, args: &[String]) -> Result<Self, clap::Error> {
+        let program = command.get_name().to_owned();
+        let matches = command
+            .args_override_self(true)
+            .try_get_matches_from([&program].into_iter().chain(args))?;
+        Self::from_arg_matches(&matches)
+    }
+
+    fn client_settings(&self) -> Result<ClientSettings, UsageError> {
+        if !self.prefix.starts_with('/') || !self.prefix.ends_with('/') {
+            return Err(UsageError(format!(
+                "--prefix: {:?} must begin and end with a slash",
+                self.prefix
+            )));
+        }
+        let mut settings = self.connection.resolve()?;
+        settings.endpoints.prefix.clone_from(&self.prefix);
+        settings.timeout = self.http_timeout.unwrap_or(settings.timeout);
+        Ok(settings)
+    }
+}
+
+fn parse_mode(name: &str) -> Result<OutputMode, String> {
+    OutputMode::parse(name).ok_or_else(|| format!("expected one of {}", OUTPUT_MODE_NAMES.join(", ")))
+}
+
+/// Runs the shell. `command` defines the command line, and `args` are the arguments after the program name.
+pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitCode {
+    let problem = match ShellArguments::parse_with(command, args) {
+        Err(help) if !help.use_stderr() => return exit_code(help.print().is_err()),
+        Err(error) => format_usage_error(&error),
+        Ok(options) if options.is_version => return exit_code(print_and_flush(&version_text()).is_err()),
+        Ok(options) if name == ProgramName::Quorlite && !options.positional.is_empty() => format!(
+            "unexpected argument {:?}; use -e to run a statement or dot command, or -H to set the host",
+            options.positional[0]
+        ),
+        Ok(options) => match options.client_settings() {
+            Ok(settings) => return run(name, &options, settings),
+            Err(error) => error.0,
+        },
+    };
+    let _ = writeln!(io::stderr(), "ERR! {problem}");
+    exit_code(name == ProgramName::Quorlite)
+}
+
+/// Formats an error on one line. The text for an unknown option matches rqlite's shell.
+fn format_usage_error(error: &clap::Error) -> String {
+    let option = error.get(ContextKind::InvalidArg);
+    match (error.kind(), option, error.get(ContextKind::SuggestedArg)) {
+        (ErrorKind::UnknownArgument, Some(option), None) => format!("undefined option {option}"),
+        (ErrorKind::UnknownArgument, Some(option), Some(hint)) => {
+            format!("undefined option {option}: did you mean {hint}?")
+        }
+        _ => {
+            let text = error.to_string();
+            let message = text.trim_start_matches("error: ").split("\n\n").next();
+            message.unwrap_or_default().replace("\n ", "")
+        }
+    }
+}
+
+fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings) -> ExitCode {
     let source = match (options.statements.is_empty(), io::stdin().is_terminal(), name) {
         (true, true, _) => InputSource::Terminal,
         (true, false, ProgramName::Rqlite) => InputSource::LineMode,
         _ => InputSource::Script,
     };
-    match run_session(name, source, options) {
+    match run_session(name, source, options, settings) {
         Ok(has_failed) => exit_code(has_failed),
         // For compatibility with rqlite's shell, print the error to stdout and exit with code 0.
         Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {
@@ -89,17 +164,22 @@ fn run(name: ProgramName, options: Options) -> ExitCode {
 
 /// Runs a shell session: the `-e` statements, or the input from stdin if there are none. Returns whether the exit code
 /// should be 1.
-fn run_session(name: ProgramName, source: InputSource, options: Options) -> Result<bool, ClientError> {
-    let client = Rc::new(ApiClient::new(options.client)?);
+fn run_session(
+    name: ProgramName,
+    source: InputSource,
+    options: &ShellArguments,
+    settings: ClientSettings,
+) -> Result<bool, ClientError> {
+    let client = Rc::new(ApiClient::new(settings)?);
     let has_statements = !options.statements.is_empty();
     let is_interactive = io::stdout().is_terminal()
         && (has_statements || (source == InputSource::Terminal && input::supports_line_editing()));
     if source != InputSource::Script {
         print_greeting(&client, name, is_interactive)?;
     }
-    let mut session = Session::new(client, name, options.mode, is_interactive, source);
+    let mut session = Session::new(client, name, options.mode.clone(), is_interactive, source);
     session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
-    session.has_http_timeout = options.has_http_timeout;
+    session.has_http_timeout = options.http_timeout.is_some();
     session.is_single_command = options.statements.len() == 1;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
@@ -159,115 +239,16 @@ fn exit_code(has_failed: bool) -> ExitCode {
     }
 }
 
-/// All flags of the shell, for parsing, help, the man page and completion.
-pub const SHELL_FLAGS: &[CliFlag] = &[
-    flag("help", Some('h'), None, "show this help"),
-    ALTERNATIVES_FLAG,
-    SCHEME_FLAG,
-    HOST_FLAG,
-    PORT_FLAG,
-    PREFIX_FLAG,
-    INSECURE_FLAG,
-    CA_CERT_FLAG,
-    CLIENT_CERT_FLAG,
-    CLIENT_KEY_FLAG,
-    USER_FLAG,
-    PASSWORD_FILE_FLAG,
-    flag("version", Some('v'), None, "show the version"),
-    flag(
-        "http-timeout",
-        Some('t'),
-        Some("DURATION"),
-        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s; none for a write)",
-    ),
-    flag(
-        "execute",
-        Some('e'),
-        Some("SQL"),
-        "run SQL or a dot command and exit; repeat the flag to run several commands in order; the shell exits with \
-         code 1 at the first error",
-    ),
-    flag(
-        "mode",
-        Some('m'),
-        Some("MODE"),
-        "output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote or tsv",
-    ),
-    flag("csv", None, None, "same as --mode csv"),
-    flag("json", None, None, "same as --mode json"),
-    flag(
-        "continue-on-error",
-        None,
-        None,
-        "continue a script after an error; the exit code is still 1",
-    ),
-];
-
-/// Options of the shell, from the command line and the environment.
-struct Options {
-    is_help: bool,
-    is_version: bool,
-    /// Whether a script continues after an error (`--continue-on-error`).
-    continues_on_error: bool,
-    has_http_timeout: bool,
-    client: client::ClientSettings,
-    /// The output mode, if a flag sets one.
-    mode: Option<OutputMode>,
-    /// The statements and dot commands given with `-e`. If there are any, the shell runs them instead of reading stdin.
-    statements: Vec<String>,
-    positional: Vec<String>,
+/// Returns the part of the man page that follows the options: the dot commands and the environment variables.
+pub fn manual_text() -> String {
+    let commands = commands::COMMANDS.iter();
+    let commands = commands.map(|command| format!("{} {}: {}\n\n", command.name, command.arguments, command.help));
+    format!("Dot commands:\n\n{}{ENVIRONMENT_HELP}", commands.collect::<String>())
 }
 
-impl Options {
-    /// Parses the command-line arguments and `RQLITE_HOST`.
-    fn parse(args: &[String]) -> Result<Options, Error> {
-        Options::parse_with_rqlite_host(args, std::env::var("RQLITE_HOST").ok().as_deref())
-    }
-
-    /// Like [`Options::parse`], but takes the value of `RQLITE_HOST` as a parameter, so that tests can set it.
-    fn parse_with_rqlite_host(args: &[String], rqlite_host: Option<&str>) -> Result<Options, Error> {
-        let arguments = CliArgs::parse(SHELL_FLAGS, args)?;
-        Ok(Options {
-            is_help: arguments.is_set("help"),
-            is_version: arguments.is_set("version"),
-            continues_on_error: arguments.is_set("continue-on-error"),
-            has_http_timeout: arguments.value("http-timeout").is_some(),
-            client: parse_client_settings(&arguments, parse_endpoints(&arguments, rqlite_host)?)?,
-            mode: parse_mode(&arguments)?,
-            statements: arguments.values_of("execute").to_vec(),
-            positional: arguments.positional,
-        })
-    }
-}
-
-/// Returns the text of `--help`.
-fn usage_text() -> String {
-    format!(
-        "usage: quorlite [options]              run SQL and dot commands in a shell\n       \
-         quorlite bench --help           generate load and report throughput and latency\n       \
-         quorlite migrate --help         apply schema migrations\n       \
-         quorlite proxy --help           forward requests to the cluster with automatic failover\n       \
-         quorlite rolling-restart --help restart all nodes, one at a time, without downtime\n       \
-         quorlite run --help             run a SQLite application with automatic failover (experimental)\n       \
-         quorlite settings --help        show or change the cluster settings\n       \
-         quorlite generate man | bash | zsh | fish\n\n\
-         {}",
-        format_help(SHELL_FLAGS)
-    )
-}
-
-fn parse_mode(arguments: &CliArgs) -> Result<Option<OutputMode>, Error> {
-    let name = match arguments.value("mode") {
-        Some(name) => name,
-        None if arguments.is_set("csv") => "csv",
-        None if arguments.is_set("json") => "json",
-        None => return Ok(None),
-    };
-    let unknown = || {
-        Error::Usage(format!(
-            "--mode: invalid mode {name:?}; expected one of {}",
-            OUTPUT_MODE_NAMES.join(", ")
-        ))
-    };
-    OutputMode::parse(name).map(Some).ok_or_else(unknown)
-}
+const ENVIRONMENT_HELP: &str = "Environment variables:\n
+RQLITE_HOST: [[SCHEME:]//]HOST[:PORT] of the node, unless set by a flag\n
+QUORLITE_USER, QUORLITE_PASSWORD, QUORLITE_TOKEN: default user name and password, or API token\n
+RQLITE_HISTFILESIZE: number of entries to keep in ~/.rqlite_history (default 100); 0 disables the file\n
+HTTP_PROXY, HTTPS_PROXY, NO_PROXY: proxy settings\n
+PAGER, EDITOR: pager for long results, and editor for .edit";

@@ -22,7 +22,7 @@ fn find_closed_port() -> u16 {
 fn usage_errors_exit_with_2_and_help_with_0() {
     let output = run_quorlite("bench wrote");
     assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("unknown workload \"wrote\""));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("invalid value 'wrote'"));
     let output = run_quorlite("bench --help");
     assert_eq!(output.status.code(), Some(0));
     assert!(String::from_utf8_lossy(&output.stdout).contains("--failover-trace"));
@@ -121,33 +121,46 @@ fn uses_the_http_proxy_except_for_loopback() {
 }
 
 #[test]
-fn completion_scripts_have_valid_syntax() {
-    for shell in ["bash", "zsh", "fish"] {
-        let script = run_quorlite(&format!("generate {shell}")).stdout;
-        assert!(!script.is_empty());
-        // Check the syntax with each shell that is installed.
-        let Ok(mut child) = Command::new(shell)
-            .arg("-n")
-            .stdin(std::process::Stdio::piped())
-            .spawn()
-        else {
-            continue;
-        };
-        std::io::Write::write_all(&mut child.stdin.take().unwrap(), &script).unwrap();
-        assert!(child.wait().unwrap().success(), "{shell}");
+fn generates_man_pages_and_completion_scripts() {
+    for (line, parts) in [
+        ("bash", ["--alternatives", "--dry-run", "--metrics"]),
+        ("zsh", ["--alternatives", "--dry-run", "--metrics"]),
+        ("fish", ["-l alternatives", "-l dry-run", "-l metrics"]),
+        ("man", ["\\-\\-alternatives", "\\&.import", "RQLITE_HOST"]),
+        (
+            "man migrate",
+            ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
+        ),
+    ] {
+        let text = String::from_utf8(run_quorlite(&format!("generate {line}")).stdout).unwrap();
+        assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
     }
 }
 
 #[test]
-fn admin_subcommands_use_the_shared_flag_parser() {
+fn subcommands_reject_invalid_command_lines() {
     for (line, reason) in [
         (
             "rolling-restart --command a --command b",
-            "option --command was given more than once",
+            "'--command <COMMAND>' cannot be used multiple times",
         ),
-        ("rolling-restart -c ca.pem", "--command is required"),
+        ("rolling-restart -c ca.pem", "not provided:\n  --command"),
         ("rolling-restart -c ca.pem --command true", "ca.pem: No such file"),
-        ("settings -H a -H b", "option --host was given more than once"),
+        ("settings -H a -H b", "cannot be used multiple times"),
+        ("settings set", "NAME=on|off"),
+        ("settings set changes=maybe", "followed by =on or =off"),
+        ("migrate status", "expected one directory"),
+        ("run --name a --data d", "<APPLICATION>"),
+        (
+            "run --name a --data d --import --discard -- true",
+            "cannot be used with",
+        ),
+        (
+            "run --name a --data d --exclude a,../b -- true",
+            "inside the data directory",
+        ),
+        ("run --name a --data d status", "put the options after"),
+        ("-p 1 migrate d", "unexpected argument \"migrate\""),
     ] {
         let output = run_quorlite(line);
         let text = String::from_utf8_lossy(&output.stderr).into_owned();

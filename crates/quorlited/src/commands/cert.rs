@@ -13,10 +13,10 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use anyhow::{Result, anyhow, ensure};
 use auth::users;
 use net::tls::TrustStore;
 use rcgen::{
@@ -26,15 +26,10 @@ use rcgen::{
 use ring::rand::{SecureRandom, SystemRandom};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
+use crate::process::file_error;
+
 #[cfg(test)]
 mod tests;
-
-const USAGE: &str = "Usage: quorlited cert <directory> <host>...
-
-Generates a TLS certificate for each host. The first run also creates a certificate authority (CA) in the directory.
-A host is a DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1.
-Certificates are also valid for localhost, and expire after 10 years. Run the command again to renew them or to add hosts.
-";
 
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 
@@ -52,84 +47,21 @@ const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 /// The longest common name that X.509 allows, in bytes.
 const COMMON_NAME_BYTES_MAX: usize = 64;
 
-const EXIT_USAGE: u8 = 2;
-
-/// An error while generating certificates.
-#[derive(Debug, thiserror::Error)]
-pub enum CertError {
-    /// A file operation failed.
-    #[error("could not {operation} {path}: {source}")]
-    File {
-        /// The operation that failed, as a verb such as `read`.
-        operation: &'static str,
-        /// The file or directory.
-        path: PathBuf,
-        /// The underlying I/O error.
-        source: io::Error,
-    },
-    /// An argument is not a valid host name or IP address.
-    #[error("{0:?} is neither a host name nor an IP address")]
-    InvalidHost(String),
-    /// The first name of a host is `ca`, so the host's files would overwrite `ca.pem` and `ca.key`.
-    #[error(
-        "the host name \"ca\" is reserved because its files would overwrite ca.pem and ca.key; list another name \
-         first, e.g. ca.lan,ca"
-    )]
-    ReservedHostName,
-    /// The output directory contains a CA that this command did not create. New certificates would have the wrong
-    /// issuer name for that CA, and would fail verification.
-    #[error("CA certificate {path} was not created by this command: {source}; choose another directory")]
-    ForeignCa {
-        /// The path of the CA certificate.
-        path: PathBuf,
-        /// The error from verifying a newly issued certificate against the CA.
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-    /// The CA certificate could not be read.
-    #[error(transparent)]
-    ReadCa(#[from] net::tls::Error),
-    /// A key or certificate could not be generated or parsed.
-    #[error("{path}: {source}")]
-    Certificate {
-        /// The path of the key or certificate.
-        path: PathBuf,
-        /// The underlying error from the `rcgen` crate.
-        source: rcgen::Error,
-    },
-}
-
-/// Runs `quorlited cert` and returns its exit code, or `None` if the arguments do not select this subcommand.
-pub fn run_cert(args: &[String]) -> Option<ExitCode> {
-    let (_, rest) = args.split_first().filter(|(command, _)| *command == "cert")?;
-    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
-    if rest.iter().any(|arg| ["-h", "-help", "--help"].contains(&arg.as_str())) {
-        let _ = write!(io::stdout(), "{USAGE}");
-        return Some(ExitCode::SUCCESS);
-    }
-    let (dir, hosts) = match rest {
-        [dir, hosts @ ..] if !hosts.is_empty() && !rest.iter().any(|arg| arg.starts_with('-')) => (dir, hosts),
-        _ => {
-            let _ = write!(io::stderr(), "{USAGE}");
-            return Some(ExitCode::from(EXIT_USAGE));
-        }
-    };
-    let result = generate_certificates(Path::new(dir), hosts);
-    let _ = match &result {
-        Ok(()) => write!(io::stdout(), "{}", format_summary(dir, hosts)),
-        Err(error) => writeln!(io::stderr(), "fatal: {error}"),
-    };
-    Some(ExitCode::from(u8::from(result.is_err())))
-}
-
-/// Generates certificates for `hosts` in `dir`. All host names are validated before any file is written.
-pub fn generate_certificates(dir: &Path, hosts: &[String]) -> Result<(), CertError> {
+/// Generates certificates for `hosts` in `dir`, and returns a summary that lists where to copy each file.
+///
+/// # Errors
+///
+/// Fails if a host name is invalid, in which case no file is written, or if `dir` contains a CA from another tool.
+pub fn generate_certificates(dir: &Path, hosts: &[String]) -> Result<String> {
     for name in hosts.iter().flat_map(|host| host.split(',')) {
         validate_host_name(name)?;
     }
-    if hosts.iter().any(|host| host.split(',').next() == Some("ca")) {
-        return Err(CertError::ReservedHostName);
-    }
-    fs::create_dir_all(dir).map_err(map_file_error("create", dir))?;
+    ensure!(
+        hosts.iter().all(|host| host.split(',').next() != Some("ca")),
+        "the host name \"ca\" is reserved because its files would overwrite ca.pem and ca.key; list another name \
+         first, e.g. ca.lan,ca"
+    );
+    fs::create_dir_all(dir).map_err(file_error("create", dir))?;
     let ca_path = dir.join("ca.pem");
     let issuer = load_or_create_ca(dir, &ca_path)?;
     let authorities = TrustStore::read(&ca_path)?;
@@ -138,21 +70,21 @@ pub fn generate_certificates(dir: &Path, hosts: &[String]) -> Result<(), CertErr
         let path = dir.join(format!("{}.pem", names[0]));
         let key = load_or_create_key(&dir.join(format!("{}.key", names[0])))?;
         let certificate = host_certificate_params(&names).and_then(|params| params.signed_by(&key, &issuer));
-        let certificate = certificate.map_err(map_certificate_error(&path))?;
+        let certificate = certificate.map_err(file_error("sign", &path))?;
         // The issuer is rebuilt from `ca.key` and a fixed name instead of being parsed from `ca.pem`. Verify the new
         // certificate against `ca.pem`, to detect a CA that some other tool created.
         let trusted = authorities.verify_for_host(certificate.der(), names[0]);
-        trusted.map_err(|source| CertError::ForeignCa {
-            path: ca_path.clone(),
-            source: Box::new(source),
+        trusted.map_err(|error| {
+            let path = ca_path.display();
+            anyhow!("CA certificate {path} was not created by this command: {error}; choose another directory")
         })?;
         write_atomically(&path, &certificate.pem(), 0o644)?;
     }
-    Ok(())
+    Ok(format_summary(&dir.to_string_lossy(), hosts))
 }
 
 /// Loads the CA in `dir`, creating its key and certificate if they do not exist.
-fn load_or_create_ca(dir: &Path, ca_path: &Path) -> Result<Issuer<'static, KeyPair>, CertError> {
+fn load_or_create_ca(dir: &Path, ca_path: &Path) -> Result<Issuer<'static, KeyPair>> {
     let key = load_or_create_key(&dir.join("ca.key"))?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
@@ -160,7 +92,7 @@ fn load_or_create_ca(dir: &Path, ca_path: &Path) -> Result<Issuer<'static, KeyPa
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     set_validity_period(&mut params);
     if !ca_path.exists() {
-        let certificate = params.self_signed(&key).map_err(map_certificate_error(ca_path))?;
+        let certificate = params.self_signed(&key).map_err(file_error("sign", ca_path))?;
         write_atomically(ca_path, &certificate.pem(), 0o644)?;
     }
     Ok(Issuer::new(params, key))
@@ -200,19 +132,19 @@ fn set_validity_period(params: &mut CertificateParams) {
 }
 
 /// Loads a private key, or generates and saves one if the file does not exist.
-fn load_or_create_key(path: &Path) -> Result<KeyPair, CertError> {
+fn load_or_create_key(path: &Path) -> Result<KeyPair> {
     if path.exists() {
-        let text = fs::read_to_string(path).map_err(map_file_error("read", path))?;
-        return KeyPair::from_pem(&text).map_err(map_certificate_error(path));
+        let text = fs::read_to_string(path).map_err(file_error("read", path))?;
+        return KeyPair::from_pem(&text).map_err(file_error("parse", path));
     }
     // Use ECDSA with P-256, because it signs quickly and every full TLS handshake requires a signature.
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(map_certificate_error(path))?;
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(file_error("generate", path))?;
     write_atomically(path, &key.serialize_pem(), 0o600)?;
     Ok(key)
 }
 
 /// Replaces a file atomically, because a running node may reload it at any time.
-fn write_atomically(path: &Path, text: &str, mode: u32) -> Result<(), CertError> {
+fn write_atomically(path: &Path, text: &str, mode: u32) -> Result<()> {
     let temp_path = path.with_added_extension("new");
     let written = OpenOptions::new()
         .write(true)
@@ -226,15 +158,15 @@ fn write_atomically(path: &Path, text: &str, mode: u32) -> Result<(), CertError>
         });
     written
         .and_then(|()| fs::rename(&temp_path, path))
-        .map_err(map_file_error("write", path))
+        .map_err(file_error("write", path))
 }
 
-fn validate_host_name(name: &str) -> Result<(), CertError> {
+fn validate_host_name(name: &str) -> Result<()> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-.:_".contains(c);
     if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':') && name.chars().all(is_allowed) {
         return Ok(());
     }
-    Err(CertError::InvalidHost(name.to_owned()))
+    Err(anyhow!("{name:?} is neither a host name nor an IP address"))
 }
 
 /// Formats the final output of `quorlited cert`, which lists the generated files and where to copy each of them.
@@ -245,44 +177,11 @@ fn format_summary(dir: &str, hosts: &[String]) -> String {
         let host = host.split(',').next().unwrap_or_default();
         text += &format!("{dir}/{host}.pem, {dir}/{host}.key   copy to {host} only\n");
     }
-    text + &format!("{dir}/ca.key   CA private key: store it securely, and do not copy it to any node\n")
-}
-
-fn map_file_error(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> CertError {
-    let path = path.to_owned();
-    move |source| CertError::File {
-        operation,
-        path,
-        source,
-    }
-}
-
-fn map_certificate_error(path: &Path) -> impl FnOnce(rcgen::Error) -> CertError {
-    let path = path.to_owned();
-    move |source| CertError::Certificate { path, source }
-}
-
-/// Runs `quorlited password` or `quorlited token`. Both print a hash, so that the `-auth` file does not have to contain
-/// the secret itself. Returns the exit code, or `None` if the arguments are anything other than `password` or `token`
-/// alone.
-pub fn run_password_or_token(args: &[String]) -> Option<ExitCode> {
-    let result = match args {
-        [arg] if arg == "password" => read_and_hash_password(),
-        [arg] if arg == "token" => generate_token_and_hash(),
-        _ => return None,
-    };
-    Some(match result.and_then(|text| writeln!(io::stdout(), "{text}")) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            // Ignore write errors: if stderr is closed, the exit code still reports the failure.
-            let _ = writeln!(io::stderr(), "fatal: {error}");
-            ExitCode::FAILURE
-        }
-    })
+    text + &format!("{dir}/ca.key   CA private key: store it securely, and do not copy it to any node")
 }
 
 /// Reads a password from standard input, and returns its hash.
-fn read_and_hash_password() -> io::Result<String> {
+pub(super) fn read_and_hash_password() -> io::Result<String> {
     let password = read_password()?;
     let password = password.trim_end_matches(['\r', '\n']);
     if password.is_empty() {
@@ -292,7 +191,7 @@ fn read_and_hash_password() -> io::Result<String> {
 }
 
 /// Generates an API token, and returns two lines of output: the token and its hash.
-fn generate_token_and_hash() -> io::Result<String> {
+pub(super) fn generate_token_and_hash() -> io::Result<String> {
     let token = users::generate_token().map_err(io::Error::other)?;
     let hash = users::hash_token(&token);
     Ok(format!("token       {token}\ntoken_hash  {hash}"))

@@ -4,7 +4,7 @@
 //! file, which belongs to the `cluster` crate, and handles the arguments, the output and the exit code.
 
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,21 +13,6 @@ use cluster::bootstrap;
 use serde_json::{Value, json};
 use store::error::error_chain;
 use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent};
-
-#[cfg(test)]
-mod tests;
-
-const USAGE: &str = "Usage: quorlited check [--json] [--reindex] <data directory>
-
-Checks a stopped node's identity, Raft log and database for corruption, and checks that they are consistent with each
-other. Prints one line per check, and does not modify any files unless --reindex is given.
-Exit status: 0 if the node can start, 1 if corruption was found, 2 if the check could not run (e.g. the node is running).
-
-  --json
-    \tprint the results as one JSON document
-  --reindex
-    \tfirst rebuild the database's indexes from its tables, if that repairs the database; back up the directory beforehand
-";
 
 const RESERVATION_FILE_REMEDY: &str = "restore the file from a copy, or move the data directory elsewhere and rejoin the cluster with an empty \
      directory";
@@ -41,83 +26,38 @@ const EXIT_NOT_CHECKED: u8 = 2;
 /// While the check is running, a progress message is printed if there has been no output for this long.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The parsed arguments of `quorlited check`.
-#[derive(Debug, PartialEq, Eq)]
-pub enum CheckCommand {
-    /// Print the help text.
-    Help,
-    /// Check a data directory.
-    Check {
-        /// The data directory.
-        dir: String,
-        /// Whether to print the results as JSON.
-        is_json: bool,
-        /// Whether to rebuild the indexes before checking.
-        should_reindex: bool,
-    },
-    /// The arguments are invalid. Contains the error message.
-    UsageError(String),
-}
-
-/// Parses the arguments of `quorlited check`. Returns `None` if they do not select this subcommand.
-pub fn parse_args(args: &[String]) -> Option<CheckCommand> {
-    let (first, rest) = args.split_first()?;
-    if first != "check" {
-        return None;
-    }
-    let (mut dir, mut is_json, mut should_reindex) = (None, false, false);
-    for arg in rest {
-        match arg.as_str() {
-            "-h" | "-help" | "--help" => return Some(CheckCommand::Help),
-            "-json" | "--json" => is_json = true,
-            "-reindex" | "--reindex" => should_reindex = true,
-            flag if flag.starts_with('-') => return Some(CheckCommand::UsageError(format!("unknown flag {flag}"))),
-            _ if dir.is_some() => return Some(CheckCommand::UsageError("check takes one data directory".to_owned())),
-            _ => dir = Some(arg.clone()),
-        }
-    }
-    Some(match dir {
-        Some(dir) => CheckCommand::Check {
-            dir,
-            is_json,
-            should_reindex,
-        },
-        None => CheckCommand::UsageError("check requires a data directory".to_owned()),
-    })
+/// The arguments of `quorlited check`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Prints one line per check, and does not modify any files unless --reindex is given.
+Exit status: 0 if the node can start, 1 if corruption was found, 2 if the check could not run (e.g. the node is running)."
+)]
+pub struct CheckArguments {
+    /// The node's data directory.
+    directory: PathBuf,
+    /// Print the results as one JSON document.
+    #[arg(long)]
+    json: bool,
+    /// First rebuild the database's indexes from its tables, if that repairs the database; back up the directory
+    /// beforehand.
+    #[arg(long)]
+    reindex: bool,
 }
 
 /// Runs the command, and returns its exit code.
-pub fn run(command: CheckCommand) -> ExitCode {
-    match command {
-        CheckCommand::Help => {
-            // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
-            let _ = write!(io::stdout(), "{USAGE}");
-            ExitCode::SUCCESS
-        }
-        CheckCommand::UsageError(line) => {
-            let _ = write!(io::stderr(), "{line}\n{USAGE}");
-            ExitCode::from(EXIT_NOT_CHECKED)
-        }
-        CheckCommand::Check {
-            dir,
-            is_json,
-            should_reindex,
-        } => {
-            if should_reindex && let Err(error) = rebuild_indexes(Path::new(&dir)) {
-                let _ = writeln!(
-                    io::stderr(),
-                    "could not rebuild the indexes: {error}; nothing was changed"
-                );
-            }
-            check_and_report(Path::new(&dir), is_json)
-        }
+pub fn run(arguments: &CheckArguments) -> ExitCode {
+    if arguments.reindex {
+        // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
+        let _ = match store::recovery::check::rebuild_indexes(&arguments.directory).map_err(|error| error_chain(&error))
+        {
+            Ok(_) => writeln!(io::stderr(), "rebuilt the indexes"),
+            Err(error) => writeln!(
+                io::stderr(),
+                "could not rebuild the indexes: {error}; nothing was changed"
+            ),
+        };
     }
-}
-
-fn rebuild_indexes(dir: &Path) -> Result<(), String> {
-    store::recovery::check::rebuild_indexes(dir).map_err(|error| error_chain(&error))?;
-    let _ = writeln!(io::stderr(), "rebuilt the indexes");
-    Ok(())
+    check_and_report(&arguments.directory, arguments.json)
 }
 
 /// Runs all checks on `dir`, prints the findings and a summary, and returns the exit code.

@@ -13,99 +13,38 @@
 use std::fs;
 use std::io::{self, BufRead, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use serde_json::{Value, json};
 use store::member::{ClusterMember, RecoveryMember};
 use store::recovery::new_membership;
 
 use crate::config::split_address;
+use crate::process::file_error;
 
 #[cfg(test)]
-mod tests {
-    mod peers_file;
-    mod recover;
+mod tests;
+
+/// The arguments of `quorlited recover`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Explains what data may be lost, and prompts for confirmation before changing anything.
+To recover several nodes, write raft/peers.json instead (see docs/operations/disaster-recovery.md)."
+)]
+pub struct RecoverArguments {
+    /// The node's data directory.
+    directory: PathBuf,
+    /// Remove all other members from the cluster.
+    #[arg(long, required = true)]
+    single_node: bool,
+    /// Skip the confirmation prompt.
+    #[arg(long)]
+    yes: bool,
 }
 
-const USAGE: &str = "Usage: quorlited recover [--yes] --single-node <data directory>
-
-Makes a stopped node the only member of its cluster. Use this only if a majority of the voters is permanently lost.
-Explains what data may be lost, and prompts for confirmation before changing anything.
-
-  --yes
-    \tskip the confirmation prompt
-";
-
-/// The parsed arguments of `quorlited recover`.
-#[derive(Debug, PartialEq, Eq)]
-pub enum RecoverCommand {
-    /// Print the help text.
-    Help,
-    /// Make this node the only member of its cluster.
-    SingleNode {
-        /// The data directory.
-        dir: String,
-        /// Whether `--yes` was given, which skips the confirmation prompt.
-        is_confirmed: bool,
-    },
-    /// The arguments are invalid. Contains the error message.
-    UsageError(String),
-}
-
-/// Parses the arguments of `quorlited recover`. Returns `None` if they do not select this subcommand.
-pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
-    let (first, rest) = args.split_first()?;
-    if first != "recover" {
-        return None;
-    }
-    let (mut dir, mut is_confirmed, mut has_single_node) = (None, false, false);
-    for arg in rest {
-        match arg.as_str() {
-            "-h" | "-help" | "--help" => return Some(RecoverCommand::Help),
-            "-yes" | "--yes" => is_confirmed = true,
-            "-single-node" | "--single-node" => has_single_node = true,
-            flag if flag.starts_with('-') => return Some(RecoverCommand::UsageError(format!("unknown flag {flag}"))),
-            _ if dir.is_some() => {
-                return Some(RecoverCommand::UsageError(
-                    "recover accepts only one data directory".to_owned(),
-                ));
-            }
-            _ => dir = Some(arg.clone()),
-        }
-    }
-    Some(match dir {
-        None => RecoverCommand::UsageError("recover requires a data directory".to_owned()),
-        Some(_) if !has_single_node => RecoverCommand::UsageError(
-            "recover requires --single-node; to recover several nodes, write raft/peers.json (see \
-             docs/operations/disaster-recovery.md)"
-                .to_owned(),
-        ),
-        Some(dir) => RecoverCommand::SingleNode { dir, is_confirmed },
-    })
-}
-
-/// Runs the command and returns its exit code: 0 if `peers.json` was written and the node is ready to start, 1 if the
-/// recovery failed or was not confirmed, and 2 for a usage error.
-pub fn run(command: RecoverCommand) -> ExitCode {
-    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
-    let fail = |text: &str| {
-        let _ = write!(io::stderr(), "{text}");
-        ExitCode::FAILURE
-    };
-    match command {
-        RecoverCommand::Help => {
-            let _ = write!(io::stdout(), "{USAGE}");
-            ExitCode::SUCCESS
-        }
-        RecoverCommand::UsageError(line) => {
-            fail(&format!("{line}\n{USAGE}"));
-            ExitCode::from(2)
-        }
-        RecoverCommand::SingleNode { dir, is_confirmed } => match recover_single_node(Path::new(&dir), is_confirmed) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => fail(&format!("nothing was changed: {error:#}\n")),
-        },
-    }
+/// Runs the command. On success, `peers.json` has been written and the node is ready to start.
+pub fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
+    let recovered = recover_single_node(&arguments.directory, arguments.yes);
+    recovered.map_err(|error| anyhow::anyhow!("nothing was changed: {error:#}"))
 }
 
 /// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
@@ -167,32 +106,9 @@ const PEERS_FILE: &str = "peers.json";
 /// The name given to the peers file after it has been applied.
 const APPLIED_PEERS_FILE: &str = "peers.info";
 
-/// An error while reading or writing `raft/peers.json`.
-#[derive(Debug, thiserror::Error)]
-pub enum PeersFileError {
-    /// A file operation failed.
-    #[error("could not {operation} {}: {source}", path.display())]
-    Io {
-        /// The operation that failed, as a verb such as `read`.
-        operation: &'static str,
-        /// The file or directory.
-        path: PathBuf,
-        /// The underlying I/O error.
-        source: io::Error,
-    },
-    /// The file does not contain a valid membership.
-    #[error("{}: {reason}", path.display())]
-    Invalid {
-        /// The path of the invalid file.
-        path: PathBuf,
-        /// What is wrong with the contents.
-        reason: String,
-    },
-}
-
 /// Reads the members from `raft/peers.json` in the data directory `dir`. Returns `None` if the file does not exist. An
 /// invalid file causes an error and is left in place, so that the operator can correct it.
-pub fn read_peers_file(dir: &Path) -> Result<Option<Vec<RecoveryMember>>, PeersFileError> {
+pub fn read_peers_file(dir: &Path) -> anyhow::Result<Option<Vec<RecoveryMember>>> {
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
@@ -200,35 +116,35 @@ pub fn read_peers_file(dir: &Path) -> Result<Option<Vec<RecoveryMember>>, PeersF
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
             return Ok(None);
         }
-        Err(error) => return Err(map_io_error("read", &path)(error)),
+        Err(error) => return Err(file_error("read", &path)(error)),
     };
     parse_peers_file(&bytes)
         .map(Some)
-        .map_err(|reason| PeersFileError::Invalid { path, reason })
+        .map_err(|reason| anyhow::anyhow!("{}: {reason}", path.display()))
 }
 
 /// Creates the `raft` subdirectory of the data directory `dir`, so that operators can put `peers.json` in it.
-pub fn create_peers_file_dir(dir: &Path) -> Result<(), PeersFileError> {
+pub fn create_peers_file_dir(dir: &Path) -> anyhow::Result<()> {
     let raft_dir = dir.join(RAFT_DIR);
-    fs::create_dir_all(&raft_dir).map_err(map_io_error("create", &raft_dir))
+    fs::create_dir_all(&raft_dir).map_err(file_error("create", &raft_dir))
 }
 
 /// Renames `peers.json` to `peers.info`, so that the next startup does not apply the membership again.
-pub fn mark_peers_file_applied(dir: &Path) -> Result<(), PeersFileError> {
+pub fn mark_peers_file_applied(dir: &Path) -> anyhow::Result<()> {
     let raft_dir = dir.join(RAFT_DIR);
     let path = raft_dir.join(PEERS_FILE);
     match fs::rename(&path, raft_dir.join(APPLIED_PEERS_FILE)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(map_io_error("rename", &path)(error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(file_error("rename", &path)(error)),
         Err(_) | Ok(()) => Ok(()),
     }
 }
 
 /// Writes a `peers.json` that lists a single voter, and returns its path.
-fn write_peers_file(dir: &Path, name: &str, address: &str) -> Result<PathBuf, PeersFileError> {
+fn write_peers_file(dir: &Path, name: &str, address: &str) -> anyhow::Result<PathBuf> {
     create_peers_file_dir(dir)?;
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let text = format!("{:#}\n", json!([{"id": name, "address": address}]));
-    fs::write(&path, text).map_err(map_io_error("write", &path))?;
+    fs::write(&path, text).map_err(file_error("write", &path))?;
     Ok(path)
 }
 
@@ -269,13 +185,4 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
         return Err("at least one voter is required".to_owned());
     }
     Ok(members)
-}
-
-fn map_io_error(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> PeersFileError {
-    let path = path.to_owned();
-    move |source| PeersFileError::Io {
-        operation,
-        path,
-        source,
-    }
 }

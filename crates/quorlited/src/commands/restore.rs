@@ -14,12 +14,11 @@
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use backup::archive::{DEFAULT_LIST_WINDOW_US, ListedEntry, Recovery, format_utc, parse_time as time};
+use backup::archive::{DEFAULT_LIST_WINDOW_US, ListedEntry, Recovery, format_utc, parse_time};
 use net::{NodeSecrets, TcpTransport};
 use store::config::EXTENSIONS_DIR;
 use store::environment::{self, Environment, HostMachine, Runner, open_log_disk};
@@ -32,31 +31,6 @@ use crate::process::{SecureRandom, WallClock};
 #[cfg(test)]
 mod tests;
 
-const USAGE: &str = "\
-Usage: quorlited restore --from FILE [--at TIME | --index N] <data directory>
-       quorlited restore --from FILE --list [--since TIME] [--at TIME | --index N]
-
-Restores the database to a point in time, as a new single-node cluster in an empty data directory. Requires a log
-archive, which is enabled by \"continuous\": true in the -auto-backup configuration. Running clusters are not affected.
-
-  --from FILE
-    \tpath to the -auto-backup configuration file
-  --at TIME
-    \trestore to this time, e.g. \"2026-12-01 10:15:00\"; UTC unless it ends with an offset such as +01:00
-  --index N
-    \trestore up to and including this log entry
-  --list
-    \tlist the index, time and statements of archived entries, to help you find the last good entry
-  --since TIME
-    \tstart the list at this time; defaults to one hour before the end of the list
-  --cluster ID
-    \tcluster to restore, if several clusters wrote to the archive at the same time
-  --extensions-path PATH
-    \tpath to a SQLite extension that the cluster uses; can be repeated
-
-Without --at or --index, the latest archived state is restored.
-";
-
 /// The subdirectory of the target data directory in which the restored node is assembled.
 const STAGING_DIR: &str = "restoring";
 
@@ -68,146 +42,64 @@ const IDENTITY_FILE: &str = "identity";
 /// Minimum time between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The log archive to restore from.
-#[derive(Debug, PartialEq, Eq)]
-struct ArchiveSource {
-    /// The `-auto-backup` configuration file.
-    config_path: PathBuf,
-    /// The cluster ID given with `--cluster`.
+/// The arguments of `quorlited restore`.
+#[derive(Debug, clap::Args)]
+#[command(
+    override_usage = "quorlited restore --from <FILE> [--at <TIME> | --index <N>] <DIRECTORY>
+       quorlited restore --from <FILE> --list [--since <TIME>] [--at <TIME> | --index <N>]",
+    after_help = "Requires a log archive, which is enabled by \"continuous\": true in the -auto-backup configuration. Running
+clusters are not affected. Without --at or --index, the latest archived state is restored."
+)]
+pub struct RestoreArguments {
+    /// The new node's data directory, which must be empty or not exist yet.
+    #[arg(required_unless_present = "list", conflicts_with_all = ["list", "since_us"])]
+    directory: Option<PathBuf>,
+    /// Path to the -auto-backup configuration file.
+    #[arg(long, value_name = "FILE")]
+    from: PathBuf,
+    /// Restore to this time, e.g. "2026-12-01 10:15:00"; UTC unless it ends with an offset such as +01:00.
+    #[arg(long = "at", value_name = "TIME", value_parser = parse_time)]
+    at_us: Option<i64>,
+    /// Restore up to and including this log entry.
+    #[arg(long, value_name = "N", conflicts_with = "at_us")]
+    index: Option<u64>,
+    /// List the index, time and statements of archived entries, to help you find the last good entry.
+    #[arg(long)]
+    list: bool,
+    /// Start the list at this time; defaults to one hour before the end of the list.
+    #[arg(long = "since", value_name = "TIME", value_parser = parse_time)]
+    since_us: Option<i64>,
+    /// Cluster to restore, if several clusters wrote to the archive at the same time.
+    #[arg(long, value_name = "ID")]
     cluster: Option<String>,
+    /// Path to a SQLite extension that the cluster uses; can be repeated.
+    #[arg(long, value_name = "PATH")]
+    extensions_path: Vec<PathBuf>,
 }
 
-/// The parsed arguments of `quorlited restore`.
-#[derive(Debug, PartialEq, Eq)]
-enum RestoreCommand {
-    Help,
-    List {
-        source: ArchiveSource,
-        since_us: Option<i64>,
-        until: RecoveryTarget,
-    },
-    Restore {
-        source: ArchiveSource,
-        until: RecoveryTarget,
-        dir: PathBuf,
-        extensions: Vec<PathBuf>,
-    },
-}
-
-/// Runs `quorlited restore` and returns its exit code: 0 on success, 1 on failure, 2 for a usage error. Returns `None`
-/// if the arguments do not select this subcommand.
-pub fn run(args: &[String]) -> Option<ExitCode> {
-    let (first, rest) = args.split_first()?;
-    if first != "restore" {
-        return None;
-    }
-    // Ignore write errors: if stderr is closed, the exit code still reports the result.
-    let print_stderr = |text: &str| drop(write!(io::stderr(), "{text}"));
-    Some(match parse_args(rest) {
-        Ok(RestoreCommand::Help) => {
-            print_stderr(USAGE);
-            ExitCode::SUCCESS
-        }
-        Err(message) => {
-            print_stderr(&format!("{message}\n\n{USAGE}"));
-            ExitCode::from(2)
-        }
-        Ok(command) => match execute_command(command) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                print_stderr(&format!("failed: {error:#}\n"));
-                ExitCode::FAILURE
-            }
-        },
-    })
-}
-
-fn parse_args(args: &[String]) -> Result<RestoreCommand, String> {
-    let (mut from, mut dir, mut is_list, mut since_us) = (None, None, false, None);
-    let (mut until, mut extensions, mut cluster) = (RecoveryTarget::End, Vec::new(), None);
-    let mut args = args.iter();
-    while let Some(arg) = args.next() {
-        let name = arg.trim_start_matches('-');
-        let mut value = || args.next().ok_or(format!("{arg} requires a value"));
-        match (arg.starts_with('-'), name) {
-            (true, "h" | "help") => return Ok(RestoreCommand::Help),
-            (true, "list") => is_list = true,
-            (true, "from") => from = Some(PathBuf::from(value()?)),
-            (true, "cluster") => cluster = Some(value()?.clone()),
-            (true, "since") => since_us = Some(time(value()?)?),
-            (true, "extensions-path") => extensions.push(PathBuf::from(value()?)),
-            (true, "at" | "index") if until != RecoveryTarget::End => {
-                return Err("specify either --at or --index, and only once".to_owned());
-            }
-            (true, "at") => until = RecoveryTarget::Time(time(value()?)?),
-            (true, "index") => {
-                let text = value()?;
-                let index = text
-                    .parse()
-                    .map_err(|_| format!("invalid log index for --index: {text}"))?;
-                until = RecoveryTarget::Index(index);
-            }
-            (true, _) => return Err(format!("unknown flag {arg}")),
-            (false, _) if dir.is_some() => return Err("restore accepts only one data directory".to_owned()),
-            (false, _) => dir = Some(PathBuf::from(arg)),
-        }
-    }
-    let from = from.ok_or("restore requires --from FILE, the path to the -auto-backup configuration")?;
-    let source = ArchiveSource {
-        config_path: from,
-        cluster,
+/// Runs `quorlited restore`.
+pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
+    let until = match (arguments.at_us, arguments.index) {
+        (Some(time_us), _) => RecoveryTarget::Time(time_us),
+        (None, Some(index)) => RecoveryTarget::Index(index),
+        (None, None) => RecoveryTarget::End,
     };
-    match (is_list, dir) {
-        (true, None) => Ok(RestoreCommand::List {
-            source,
-            since_us,
-            until,
-        }),
-        (true, Some(_)) => Err("--list takes no data directory, because listing does not restore anything".to_owned()),
-        (false, None) => Err("restore requires a data directory, which must be empty or not exist yet".to_owned()),
-        (false, Some(_)) if since_us.is_some() => {
-            Err("--since requires --list; use --at to choose the time to restore to".to_owned())
-        }
-        (false, Some(dir)) => Ok(RestoreCommand::Restore {
-            source,
-            until,
-            dir,
-            extensions,
-        }),
-    }
-}
-
-fn execute_command(command: RestoreCommand) -> anyhow::Result<()> {
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
-    let result = runtime.block_on(async {
-        match command {
-            RestoreCommand::Help => Ok(()),
-            RestoreCommand::List {
-                source,
-                since_us,
-                until,
-            } => list_archived_entries(&source, since_us, until).await,
-            RestoreCommand::Restore {
-                source,
-                until,
-                dir,
-                extensions,
-            } => restore_into_data_dir(&source, until, &dir, extensions).await,
-        }
-    });
-    runtime.shutdown_background();
-    result
+    let recovery = Recovery::open(&arguments.from, arguments.cluster.as_deref()).await?;
+    let result = match arguments.directory {
+        Some(dir) => restore_into_data_dir(&recovery, until, &dir, arguments.extensions_path).await,
+        None => list_archived_entries(&recovery, arguments.since_us, until).await,
+    };
+    // The caller prints only the outermost message, so include the causes in it.
+    result.map_err(|error| anyhow::anyhow!("{error:#}"))
 }
 
 /// Prints the index, time and statements of each archived entry from `since_us` (microseconds since the Unix epoch) to
 /// `until`. If `since_us` is `None`, the list covers the hour before `until`.
 async fn list_archived_entries(
-    source: &ArchiveSource,
+    recovery: &Recovery,
     since_us: Option<i64>,
     until: RecoveryTarget,
 ) -> anyhow::Result<()> {
-    let recovery = Recovery::open(&source.config_path, source.cluster.as_deref()).await?;
     let end_us = match until.time_us() {
         Some(time_us) => time_us,
         None => recovery.fetch_end_time_us(until).await?,
@@ -232,14 +124,13 @@ async fn list_archived_entries(
 
 /// Restores the database as of `until` into the data directory `dir`, and prints the command that starts the new node.
 async fn restore_into_data_dir(
-    source: &ArchiveSource,
+    recovery: &Recovery,
     until: RecoveryTarget,
     dir: &Path,
     extensions: Vec<PathBuf>,
 ) -> anyhow::Result<()> {
-    let recovery = Recovery::open(&source.config_path, source.cluster.as_deref()).await?;
     let staging = create_staging_dir(dir)?;
-    let restored = restore_to_staging(&recovery, until, &staging, extensions).await;
+    let restored = restore_to_staging(recovery, until, &staging, extensions).await;
     if restored.is_err() {
         // Report the original error even if cleanup fails. The next attempt removes any leftovers.
         fs::remove_dir_all(&staging).ok();

@@ -34,6 +34,8 @@ const INVALID_COMMAND_LINES: &[(&str, &str)] = &[
         "-raft-reap-read-only-node-timeout must be greater than 0",
     ),
     ("-fk", "data directory path is required"),
+    ("-ephemeral d", "-ephemeral cannot be used with a data directory"),
+    ("-ephemeral -join a:1", "-ephemeral cannot be used with -join"),
     (
         "-extensions-path /nowhere/at/all d",
         "extension path /nowhere/at/all does not exist",

@@ -141,10 +141,10 @@ async fn check_prints_help_and_usage_errors() {
         (
             &["check", "--help"][..],
             0,
-            "Usage: quorlited check [--json] [--reindex] <data directory>",
+            "Usage: quorlited check [OPTIONS] <DIRECTORY>",
         ),
-        (&["check", "--json"], 2, "check requires a data directory"),
-        (&["check", "a", "b"], 2, "check takes one data directory"),
+        (&["check", "--json"], 2, "required arguments were not provided"),
+        (&["check", "a", "b"], 2, "unexpected argument 'b'"),
         (
             &["check", "nowhere"],
             2,

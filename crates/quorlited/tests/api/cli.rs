@@ -39,7 +39,7 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
             1,
             "fatal: -join takes Raft addresses (host:port), not URLs such as http://host1:4001",
         ),
-        (&["check"], 2, "check requires a data directory"),
+        (&["check"], 2, "required arguments were not provided"),
     ] {
         let (exit, out, err) = run_quorlited(args);
         assert_eq!(exit, Some(code), "{args:?}: {err}");

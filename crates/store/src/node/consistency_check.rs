@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use common::Backoff;
 use command::fault;
+use common::Backoff;
 use prost::Message;
 use statefile::StateFileFormat;
 use tokio::task::JoinHandle;

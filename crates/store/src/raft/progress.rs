@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use common::Backoff;
 use command::Position;
+use common::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -293,7 +293,10 @@ impl ApplyWait {
         self.record_pause(error, index);
         // An attempt that ran for a long time has probably written a lot of data. Wait at least as long as the attempt
         // took, up to `BACKOFF_MAX`, to leave disk bandwidth for other work.
-        let delay = backoff.delays.next_delay().max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
+        let delay = backoff
+            .delays
+            .next_delay()
+            .max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
         let mut retry_mode = self.retry_mode.subscribe();
         let should_retry = tokio::select! {
             biased;

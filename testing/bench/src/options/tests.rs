@@ -1,10 +1,16 @@
 //! Tests command-line parsing.
 
+use clap::Parser as _;
+
 use super::*;
+
+fn parse(args: &[&str]) -> Result<RunnerOptions, clap::Error> {
+    RunnerOptions::try_parse_from(["bench"].iter().chain(args))
+}
 
 #[test]
 fn flags_override_defaults() {
-    let options = RunnerOptions::parse(&[]).unwrap();
+    let options = parse(&[]).unwrap();
     assert_eq!(
         (options.rounds, options.duration, options.quorlited.clone()),
         (3, Duration::from_secs(2), None)
@@ -20,7 +26,7 @@ fn flags_override_defaults() {
         "--only",
         "reads",
     ];
-    let options = RunnerOptions::parse(&args).unwrap();
+    let options = parse(&args).unwrap();
     assert_eq!((options.rounds, options.duration), (5, Duration::from_millis(500)));
     assert_eq!(options.quorlited, Some("/x/quorlited".into()));
     assert!(options.is_selected("point reads, none") && !options.is_selected("durable writes"));
@@ -29,13 +35,13 @@ fn flags_override_defaults() {
 #[test]
 fn errors_name_the_invalid_flag() {
     for (args, text) in [
-        (&["--rounds"][..], "--rounds requires a value"),
-        (&["--rounds", "0"], "must be at least 1"),
-        (&["--rounds", "x"], "--rounds x"),
-        (&["--seconds", "-1"], "--seconds -1"),
-        (&["--fast", "1"], "unknown flag --fast"),
+        (&["--rounds"][..], "a value is required for '--rounds"),
+        (&["--rounds", "0"], "'0' for '--rounds"),
+        (&["--rounds", "x"], "'x' for '--rounds"),
+        (&["--seconds", "0"], "must be at least 0.1"),
+        (&["--fast", "1"], "unexpected argument '--fast'"),
     ] {
-        let error = format!("{:#}", RunnerOptions::parse(args).unwrap_err());
+        let error = format!("{:#}", parse(args).unwrap_err());
         assert!(error.contains(text), "{args:?}: {error}");
     }
 }

@@ -1,9 +1,12 @@
 //! Tests command-line parsing.
 
+use clap::Parser as _;
+
 use super::{ChaosArguments, WeakenedGuarantee};
 
 fn parse_command_line(text: &str) -> Result<ChaosArguments, String> {
-    ChaosArguments::parse(text.split_whitespace().map(str::to_owned)).map_err(|error| format!("{error:#}"))
+    ChaosArguments::try_parse_from(["chaos"].into_iter().chain(text.split_whitespace()))
+        .map_err(|error| format!("{error:#}"))
 }
 
 #[test]

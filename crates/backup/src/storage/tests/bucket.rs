@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use common::config_file::ConfigObject;
 use bytes::Bytes;
+use common::config_file::ConfigObject;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;

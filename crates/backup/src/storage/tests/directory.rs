@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, SystemTime};
 
-use common::config_file::ConfigObject;
 use bytes::Bytes;
+use common::config_file::ConfigObject;
 use futures_util::{TryStreamExt, stream};
 use serde_json::{Value, json};
 use service::TruncatedBody;

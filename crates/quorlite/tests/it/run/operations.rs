@@ -19,7 +19,9 @@ fn an_application_can_be_moved_exported_and_removed() {
     ada.send_request("/sql/notes.db?CREATE TABLE note(text);INSERT INTO note VALUES('old')");
     assert!(run_subcommand(&node, &["move", "--name", "notes"]).contains("has no running standby"));
     assert!(run_subcommand(&node, &["move", "--name", "other"]).contains("no application named other"));
-    assert!(run_subcommand(&node, &["remove", "--name", "notes", "--import"]).contains("does not apply"));
+    assert!(
+        run_subcommand(&node, &["remove", "--name", "notes", "--import"]).contains("unexpected argument '--import'")
+    );
     eve.start(&[]);
     wait_until("the standby", || {
         let metrics = run_subcommand(&node, &["status", "--metrics"]);

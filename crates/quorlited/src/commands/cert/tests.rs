@@ -7,7 +7,7 @@ use std::path::Path;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::{CertError, generate_certificates, run_cert};
+use super::generate_certificates;
 
 fn split_words(line: &str) -> Vec<String> {
     line.split_whitespace().map(str::to_owned).collect()
@@ -70,12 +70,13 @@ fn invalid_hosts_and_foreign_ca_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     for host in ["../x", "a b", "", "a,", "-x", "a/b", ".", "ä"] {
         let result = generate_certificates(dir.path(), &[host.to_owned()]);
-        assert!(matches!(result, Err(CertError::InvalidHost(_))), "{host:?}: {result:?}");
+        assert!(
+            result.unwrap_err().to_string().contains("neither a host name"),
+            "{host:?}"
+        );
     }
-    assert!(matches!(
-        generate_certificates(dir.path(), &split_words("db1 ca,x")),
-        Err(CertError::ReservedHostName)
-    ));
+    let result = generate_certificates(dir.path(), &split_words("db1 ca,x"));
+    assert!(result.unwrap_err().to_string().contains("is reserved"));
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 
     let key = rcgen::KeyPair::generate().unwrap();
@@ -85,15 +86,5 @@ fn invalid_hosts_and_foreign_ca_are_rejected() {
     std::fs::write(dir.path().join("ca.pem"), foreign.pem()).unwrap();
     std::fs::write(dir.path().join("ca.key"), key.serialize_pem()).unwrap();
     let result = generate_certificates(dir.path(), &split_words("db1"));
-    assert!(matches!(result, Err(CertError::ForeignCa { .. })), "{result:?}");
-}
-
-#[test]
-fn cert_is_a_subcommand_only_as_the_first_argument() {
-    for line in ["", "data", "-fk cert data", "data cert x"] {
-        assert!(run_cert(&split_words(line)).is_none(), "{line}");
-    }
-    for line in ["cert", "cert data", "cert -x data", "cert data -x"] {
-        assert!(run_cert(&split_words(line)).is_some(), "{line}");
-    }
+    assert!(result.unwrap_err().to_string().contains("not created by this command"));
 }

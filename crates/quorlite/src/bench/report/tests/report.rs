@@ -3,8 +3,8 @@
 use super::super::*;
 
 fn parse_options(line: &str) -> BenchOptions {
-    let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    BenchOptions::parse(&words).unwrap().unwrap()
+    let words = ["bench"].into_iter().chain(line.split_whitespace());
+    <BenchOptions as clap::Parser>::parse_from(words)
 }
 
 fn ms(millis: u64) -> Duration {

@@ -65,8 +65,8 @@ fn spawn_virtual_pacer(schedule: Schedule, start: Instant, due_slots: Arc<Semaph
 }
 
 async fn run_command_line(line: &str, servers: Vec<FakeServer>) -> (WorkloadGenerator, Recorder) {
-    let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    let options = BenchOptions::parse(&words).unwrap().unwrap();
+    let words = ["bench"].into_iter().chain(line.split_whitespace());
+    let options = <BenchOptions as clap::Parser>::parse_from(words);
     let local = tokio::task::LocalSet::new();
     local
         .run_until(run(

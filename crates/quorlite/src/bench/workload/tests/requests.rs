@@ -3,8 +3,8 @@
 use super::super::*;
 
 fn new_workload(line: &str, first_key: u64) -> WorkloadGenerator {
-    let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    WorkloadGenerator::new(&BenchOptions::parse(&words).unwrap().unwrap(), first_key)
+    let words = ["bench"].into_iter().chain(line.split_whitespace());
+    WorkloadGenerator::new(&<BenchOptions as clap::Parser>::parse_from(words), first_key)
 }
 
 fn generate_request(workload: &mut WorkloadGenerator) -> (WorkloadRequest, ExpectedResponse) {

@@ -1,6 +1,6 @@
 //! Tests reading and writing `raft/peers.json`.
 
-use super::super::*;
+use super::*;
 
 #[test]
 fn parses_members_and_reports_invalid_files() {

@@ -1,0 +1,140 @@
+//! Tests for durations, node addresses and the precedence of credential sources.
+
+use clap::Parser;
+
+use super::*;
+
+#[derive(Parser)]
+struct TestCommand {
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+fn parse(line: &str) -> Result<ConnectionArguments, String> {
+    let parsed = TestCommand::try_parse_from(["test"].into_iter().chain(line.split_whitespace()));
+    parsed
+        .map(|command| command.connection)
+        .map_err(|error| error.to_string())
+}
+
+fn endpoints(line: &str, rqlite_host: Option<&str>) -> Result<Endpoints, String> {
+    let endpoints = parse(line)?.endpoints(rqlite_host.map(str::to_owned));
+    endpoints.map_err(|error| error.0)
+}
+
+/// Resolves the credentials without a password prompt. `environment` contains words such as `USER=ada`, which omit the
+/// prefix `QUORLITE_`.
+fn credentials(line: &str, environment: &str) -> Result<Option<Credentials>, String> {
+    let env_var = |name: &str| {
+        let prefix = format!("{}=", name.strip_prefix("QUORLITE_")?);
+        let value = environment.split(' ').find_map(|word| word.strip_prefix(&prefix));
+        value.map(str::to_owned)
+    };
+    parse(line)?.security.credentials.resolve_with(env_var, |_| Ok(None))
+}
+
+fn login(user: &str, password: &str) -> Option<Credentials> {
+    let (user, password) = (user.to_owned(), password.to_owned());
+    Some(Credentials::Password { user, password })
+}
+
+#[test]
+fn parses_go_durations_and_seconds() {
+    for (text, millis) in [
+        ("250ms", 250),
+        ("1.5s", 1500),
+        ("1m30s", 90_000),
+        ("2", 2000),
+        ("0", 0),
+        ("1h", 3_600_000),
+    ] {
+        assert_eq!(parse_duration(text), Ok(Duration::from_millis(millis)), "{text}");
+    }
+    for text in ["", "1d", "s", "ms5", "-1s", "-1", "1..2s", "10s5"] {
+        assert!(parse_duration(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn flags_override_the_environment() {
+    for (line, environment, scheme, host, port) in [
+        ("", None, Scheme::Http, "127.0.0.1", 4001),
+        ("", Some("https://db.lan"), Scheme::Https, "db.lan", 4001),
+        ("-p 5001", Some("https://db.lan"), Scheme::Http, "127.0.0.1", 5001),
+        ("-H db.lan:5901", None, Scheme::Http, "db.lan", 5901),
+        ("", Some("db.lan:5901"), Scheme::Http, "db.lan", 5901),
+        ("-H https://db.lan", Some("other"), Scheme::Https, "db.lan", 4001),
+        ("-s https", None, Scheme::Https, "127.0.0.1", 4001),
+    ] {
+        assert_eq!(
+            endpoints(line, environment),
+            Ok(Endpoints::new(scheme, host, port)),
+            "{line}"
+        );
+    }
+    assert_eq!(endpoints("-H a,b:5,c -p 6", None).unwrap().hosts, ["a:6", "b:5", "c:6"]);
+    assert_eq!(
+        endpoints("-H::1 -a b:1,c:2", None).unwrap().hosts,
+        ["[::1]:4001", "b:1", "c:2"]
+    );
+}
+
+#[test]
+fn invalid_addresses_name_the_option() {
+    for (line, environment, text) in [
+        ("-s ftp", None, "--scheme"),
+        ("-p http", None, "--port"),
+        ("", Some("ftp://db.lan"), "RQLITE_HOST"),
+        ("-H db:http", None, "invalid port"),
+        ("-H db:1 -p 2", None, "--port"),
+        ("-H http://db -p 2", None, "--port"),
+    ] {
+        let error = endpoints(line, environment).unwrap_err();
+        assert!(error.contains(text), "{line}: {error}");
+    }
+}
+
+#[test]
+fn secrets_come_from_a_flag_a_file_or_the_environment() {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(b"a:b \r\n").unwrap();
+    let token = |text: &str| Some(Credentials::Token(text.to_owned()));
+    for (line, environment, expected) in [
+        ("-u ada:x", "USER=bob PASSWORD=y TOKEN=t", login("ada", "x")),
+        ("-u ada", "PASSWORD=y:z", login("ada", "y:z")),
+        ("-u ada --password-file FILE", "PASSWORD=y", login("ada", "a:b ")),
+        ("", "USER=bob:y:z", login("bob", "y:z")),
+        ("--password-file FILE", "USER=bob", login("bob", "a:b ")),
+        ("-u ada:", "", login("ada", "")),
+        ("", "PASSWORD=y", None),
+        ("", "TOKEN=t", token("t")),
+        ("--token-file FILE", "USER=bob TOKEN=t", token("a:b")),
+    ] {
+        let line = line.replace("FILE", file.path().to_str().unwrap());
+        assert_eq!(credentials(&line, environment), Ok(expected), "{line} {environment}");
+    }
+    let arguments = parse("-u ada").unwrap().security.credentials;
+    let prompted = arguments.resolve_with(|_| None, |name| Ok(Some(format!("{name}'s"))));
+    assert_eq!(prompted, Ok(login("ada", "ada's")));
+}
+
+#[test]
+fn rejects_a_missing_or_duplicate_secret() {
+    for (line, environment, reason) in [
+        ("-u ada", "", "no password for user"),
+        ("-u a:b:c", "", "with one colon"),
+        ("-u ada:x --password-file file", "", "given twice"),
+        ("--password-file file", "", "requires --user NAME"),
+        (
+            "-u ada --password-file /no/such/file",
+            "",
+            "/no/such/file: No such file",
+        ),
+        ("-u ada --token-file file", "", "cannot be used with"),
+        ("", "USER=ada TOKEN=t", "not both"),
+        ("", "TOKEN=a\nb", "invalid API token"),
+    ] {
+        let error = credentials(line, environment).unwrap_err();
+        assert!(error.contains(reason), "{line}: {error}");
+    }
+}

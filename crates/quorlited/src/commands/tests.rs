@@ -1,0 +1,80 @@
+//! Tests which command lines select a subcommand, and how their arguments are parsed.
+
+use super::Command;
+
+/// Returns the `Debug` output of the parsed command, or the error message.
+fn parse(line: &str) -> Option<Result<String, String>> {
+    let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+    let parsed = Command::from_args(&args)?;
+    Some(
+        parsed
+            .map(|command| format!("{command:?}"))
+            .map_err(|error| error.to_string()),
+    )
+}
+
+#[test]
+fn only_the_first_argument_selects_a_subcommand() {
+    for line in [
+        "",
+        "data",
+        "help",
+        "-fk check data",
+        "data check",
+        "-check data",
+        "-fk backup check",
+        "data cert x",
+    ] {
+        assert_eq!(parse(line), None, "{line}");
+    }
+}
+
+#[test]
+fn options_take_one_or_two_dashes_and_appear_anywhere() {
+    for (line, expected) in [
+        ("check check", r#"directory: "check", json: false, reindex: false"#),
+        (
+            "check --reindex d -json",
+            r#"directory: "d", json: true, reindex: true"#,
+        ),
+        ("check -- -json", r#"directory: "-json", json: false"#),
+        ("recover d --single-node", "yes: false"),
+        ("recover --yes -single-node d", "yes: true"),
+        ("restore d -from f --index 7", "at_us: None, index: Some(7)"),
+        ("restore --from f --at 1970-01-01T00:00:01 d", "at_us: Some(1000000)"),
+        (
+            "restore --list --cluster c0ffee --from f",
+            r#"list: true, since_us: None, cluster: Some("c0ffee")"#,
+        ),
+        ("backup check f", r#"Check { file: "f" }"#),
+        ("cert d a b,c", r#"hosts: ["a", "b,c"]"#),
+    ] {
+        let parsed = parse(line).unwrap().unwrap();
+        assert!(parsed.contains(expected), "{line}: {parsed}");
+    }
+}
+
+#[test]
+fn usage_errors_name_the_problem() {
+    for (line, expected) in [
+        ("check --json", "not provided:\n  <DIRECTORY>"),
+        ("check a b", "unexpected argument 'b'"),
+        ("check --jsn a", "a similar argument exists: '--json'"),
+        ("check d -help", "Usage: quorlited check"),
+        ("cert d", "not provided:\n  <HOSTS>"),
+        ("cert d -x", "unexpected argument '-x'"),
+        ("recover d", "not provided:\n  --single-node"),
+        ("recover --single-node a b", "unexpected argument 'b'"),
+        ("restore d", "not provided:\n  --from"),
+        ("restore --from f", "not provided"),
+        ("restore --from f --at noon d", "invalid timestamp"),
+        ("restore --from f --index x d", "invalid value 'x'"),
+        ("restore --from f --index 1 --at 2026-01-01 d", "cannot be used with"),
+        ("restore --from f --list d", "cannot be used with"),
+        ("restore --from f --since 2026-01-01 d", "cannot be used with"),
+        ("token x", "unexpected argument 'x'"),
+    ] {
+        let error = parse(line).unwrap().unwrap_err();
+        assert!(error.contains(expected), "{line}: {error}");
+    }
+}
