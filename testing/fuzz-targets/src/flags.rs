@@ -118,8 +118,8 @@ fn check_resolved_config(parsed: &ParsedArgs) {
     assert!(config.store.heartbeat_interval * 2 <= config.store.election_timeout);
     assert!(!config.store.heartbeat_interval.is_zero());
     assert!(config.store.snapshot_entries > 0);
-    assert!(config.store.dir.is_absolute());
-    assert_ne!(config.http.bind, config.cluster.bind);
+    assert!(config.is_ephemeral || config.store.dir.is_absolute());
+    assert!(config.http.bind != config.cluster.bind || (config.is_ephemeral && config.http.bind.ends_with(":0")));
     assert!(config.service.reads.count_max > 0 && config.http.body_bytes_max > 0);
     assert!(config.service.queue.capacity > 0 && config.service.queue.batch_size > 0);
     assert!(!config.store.name.is_empty() && !config.service.api_url.is_empty());
