@@ -9,10 +9,14 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use client::NodePool;
 
 use crate::arguments::{CONNECTION_HEADING, SecurityArguments, UsageError, env_var, parse_endpoints};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Run a SQLite application with automatic failover (experimental).
 #[derive(Args)]
@@ -122,7 +126,7 @@ pub fn main(arguments: RunArguments) -> anyhow::Result<ExitCode> {
         (None, Some(text)) => parse_endpoints("RQLITE_HOST", &text)?,
         (nodes, _) => parse_endpoints("--nodes", nodes.as_deref().unwrap_or("127.0.0.1"))?,
     };
-    let access = run::ClusterAccess::new(arguments.security.resolve(endpoints)?);
+    let access = NodePool::new(arguments.security.resolve(endpoints)?, CONNECT_TIMEOUT)?;
     let output = match (arguments.operation, arguments.application) {
         (Some(Operation::Status { metrics: true }), None) => run::status(&access, run::StatusFormat::Metrics)?,
         (Some(Operation::Status { metrics: false }), None) => run::status(&access, run::StatusFormat::Text)?,

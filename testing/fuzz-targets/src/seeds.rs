@@ -545,7 +545,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         Some(CommandAction::Load(load)),
         Some(CommandAction::ChangeSettings(sample_settings_change())),
         Some(CommandAction::Transaction(sample_transaction())),
-        Some(CommandAction::Abort(AbortTransaction { key: None })),
+        Some(CommandAction::Abort(AbortTransaction::default())),
     ];
     actions.into_iter().map(Command::new)
 }
@@ -624,7 +624,6 @@ fn sample_settings() -> ClusterSettings {
             name: "rot13.so".to_owned(),
             hashes: BTreeMap::from([("x86_64-linux".to_owned(), "0f".to_owned())]),
         }],
-        sqlite: sqlite::version().to_owned(),
         auto_backups_off: true,
         captures_changes: true,
     }

@@ -22,10 +22,9 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::builder::{ArgPredicate, RangedU64ValueParser};
 use clap::{ArgAction, CommandFactory as _, Parser, ValueEnum, value_parser};
-use client::{ClientSettings, ClientTlsOptions, Credentials};
+use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Credentials, Retry, RetryPolicy};
 
 use crate::arguments::{CredentialArguments, UsageError, allow_boolean_value, parse_duration, parse_endpoints};
 use crate::bench::report::{BenchFailure, Recorder, Report};
@@ -40,7 +39,6 @@ mod tests;
 const UNMEASURED_REQUEST_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long to retry setup and verification when `--keep-going` is set, e.g. while the cluster has no leader.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An error that ends `quorlite bench` without a report.
 #[derive(Debug, thiserror::Error)]
@@ -58,11 +56,7 @@ enum Error {
 /// Fails if the options are invalid, or if setup or verification cannot be completed.
 pub fn main(mut options: BenchOptions) -> anyhow::Result<ExitCode> {
     options.validate()?;
-    options.authorization = options
-        .credentials
-        .resolve()?
-        .map(authorization_header)
-        .unwrap_or_default();
+    options.credentials = options.credential_arguments.resolve()?;
     let mut out = io::stdout();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))?;
@@ -107,7 +101,9 @@ impl RunOutcome {
 async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
     let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
     let first_key = match options.setup {
-        true => prepare_tables_with_retry(&mut control, options).await?,
+        true => with_retry(options, async || workload::prepare_tables(&mut control, options).await)
+            .await
+            .map_err(|failure| setup_error(options, failure))?,
         false => 1,
     };
     let connections = open_connections(options).await?;
@@ -125,7 +121,11 @@ async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
         _ => None,
     };
     let verified = match options.verify {
-        true => Some(verify_rows_with_retry(&mut control, &workload, options).await?),
+        true => Some(
+            with_retry(options, async || workload::verify_rows(&mut control, &workload).await)
+                .await
+                .map_err(Error::Verify)?,
+        ),
         false => None,
     };
     let acknowledged = workload
@@ -166,51 +166,20 @@ async fn drain_queues(options: &BenchOptions) -> Result<Duration, Error> {
     Ok(start.elapsed())
 }
 
-/// Prepares the tables and returns the first unused key. If `--keep-going` is set, a failed attempt is retried, because
-/// the node may be down or have no leader.
-async fn prepare_tables_with_retry(control: &mut BenchConnection, options: &BenchOptions) -> Result<u64, Error> {
-    let deadline = RetryDeadline::new(options);
-    loop {
-        match workload::prepare_tables(control, options).await {
-            Ok(first_key) => return Ok(first_key),
-            Err(failure) if deadline.has_expired() => return Err(setup_error(options, failure)),
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
-        }
-    }
-}
-
-/// Counts how many of the acknowledged rows exist in the database. Retries like [`prepare_tables_with_retry`].
-async fn verify_rows_with_retry(
-    control: &mut BenchConnection,
-    workload: &WorkloadGenerator,
+/// Runs a step of setup or verification. If `--keep-going` is set, a failed attempt is retried, because the node may be
+/// down or have no leader.
+async fn with_retry<T>(
     options: &BenchOptions,
-) -> Result<workload::RowVerification, Error> {
-    let deadline = RetryDeadline::new(options);
+    mut step: impl AsyncFnMut() -> Result<T, BenchFailure>,
+) -> Result<T, BenchFailure> {
+    let mut retry = Retry::new(RetryPolicy::Always, RETRY_TIMEOUT);
     loop {
-        match workload::verify_rows(control, workload).await {
-            Ok(verified) => return Ok(verified),
-            Err(failure) if deadline.has_expired() => return Err(Error::Verify(failure)),
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+        match step().await {
+            Err(failure) if options.keep_going => {
+                tokio::time::sleep(retry.next_delay(AttemptFailure::Timeout).ok_or(failure)?).await;
+            }
+            result => return result,
         }
-    }
-}
-
-/// The deadline for retrying setup or verification. Without `--keep-going`, the deadline expires immediately, so there
-/// are no retries.
-struct RetryDeadline(Instant);
-
-impl RetryDeadline {
-    fn new(options: &BenchOptions) -> RetryDeadline {
-        let timeout = if options.keep_going {
-            RETRY_TIMEOUT
-        } else {
-            Duration::ZERO
-        };
-        RetryDeadline(Instant::now() + timeout)
-    }
-
-    fn has_expired(&self) -> bool {
-        Instant::now() >= self.0
     }
 }
 
@@ -342,10 +311,10 @@ pub struct BenchOptions {
     #[arg(short, long)]
     pub json: bool,
     #[command(flatten)]
-    credentials: CredentialArguments,
-    /// The `Authorization` header line including CRLF, or empty if there are no credentials.
+    credential_arguments: CredentialArguments,
+    /// The credentials, or `None` to connect anonymously.
     #[arg(skip)]
-    pub authorization: String,
+    pub credentials: Option<Credentials>,
 }
 
 impl BenchOptions {
@@ -366,18 +335,6 @@ impl BenchOptions {
             return Ok(());
         };
         Err(UsageError(problem.to_owned()))
-    }
-}
-
-fn authorization_header(credentials: Credentials) -> String {
-    match credentials {
-        Credentials::Token(token) => format!("Authorization: Bearer {token}\r\n"),
-        Credentials::Password { user, password } => {
-            format!(
-                "Authorization: Basic {}\r\n",
-                BASE64_STANDARD.encode(format!("{user}:{password}"))
-            )
-        }
     }
 }
 

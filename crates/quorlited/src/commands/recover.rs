@@ -15,8 +15,9 @@ use std::io::{self, BufRead, Write};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use store::apply::Position;
 use store::member::{ClusterMember, RecoveryMember};
-use store::recovery::new_membership;
+use store::recovery::new_membership::{self, RecoveryPreview};
 
 use crate::config::split_address;
 use crate::process::file_error;
@@ -36,6 +37,9 @@ pub struct RecoverArguments {
     /// Remove all other members from the cluster.
     #[arg(long, required = true)]
     single_node: bool,
+    /// Discard this unapplied log entry and all later entries, even if they were acknowledged.
+    #[arg(long, value_name = "INDEX")]
+    discard_from: Option<u64>,
     /// Skip the confirmation prompt.
     #[arg(long)]
     yes: bool,
@@ -43,19 +47,26 @@ pub struct RecoverArguments {
 
 /// Runs the command. On success, `peers.json` has been written and the node is ready to start.
 pub fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
-    let recovered = recover_single_node(&arguments.directory, arguments.yes);
+    let recovered = recover_single_node(&arguments.directory, arguments.discard_from, arguments.yes);
     recovered.map_err(|error| anyhow::anyhow!("nothing was changed: {error:#}"))
 }
 
 /// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
 /// lists only this node.
-fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
-    let (id, members) = new_membership::read_last_members(dir)?;
+fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool) -> anyhow::Result<()> {
+    let RecoveryPreview { id, members, discarded } = new_membership::preview_recovery(dir, discard_from)?;
     let me = members.iter().find(|member| member.peer.id == id);
     let me =
         me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
     let mut out = io::stdout().lock();
     write!(out, "{}", format_data_loss_warning(me, &members))?;
+    if let Some((first, last)) = discarded {
+        writeln!(
+            out,
+            "\nLog entries {} to {} will be discarded. Their writes will be lost, even if they were acknowledged.",
+            first.index, last.index
+        )?;
+    }
     if !is_confirmed {
         write!(out, "\nType \"yes\" to continue: ")?;
         out.flush()?;
@@ -63,7 +74,7 @@ fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
         io::stdin().lock().read_line(&mut input)?;
         anyhow::ensure!(input.trim() == "yes", "recovery was not confirmed with \"yes\"");
     }
-    let path = write_peers_file(dir, &me.peer.name, &me.peer.address)?;
+    let path = write_peers_file(dir, &me.peer.name, &me.peer.address, discarded.map(|(first, _)| first))?;
     writeln!(
         out,
         "Wrote {}. Now start the node at its previous address, {}, with or without -join. It will run as a \
@@ -140,10 +151,14 @@ pub fn mark_peers_file_applied(dir: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a `peers.json` that lists a single voter, and returns its path.
-fn write_peers_file(dir: &Path, name: &str, address: &str) -> anyhow::Result<PathBuf> {
+fn write_peers_file(dir: &Path, name: &str, address: &str, discard_from: Option<Position>) -> anyhow::Result<PathBuf> {
     create_peers_file_dir(dir)?;
     let path = dir.join(RAFT_DIR).join(PEERS_FILE);
-    let text = format!("{:#}\n", json!([{"id": name, "address": address}]));
+    let mut member = json!({"id": name, "address": address});
+    if let Some(Position { term, index }) = discard_from {
+        member["discard_from"] = json!({"term": term, "index": index});
+    }
+    let text = format!("{:#}\n", json!([member]));
     fs::write(&path, text).map_err(file_error("write", &path))?;
     Ok(path)
 }
@@ -169,6 +184,13 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
                 ));
             }
         };
+        let discard_from = match &entry["discard_from"] {
+            Value::Null => None,
+            first => match (first["term"].as_u64(), first["index"].as_u64(), list.len()) {
+                (Some(term), Some(index), 1) => Some(Position { term, index }),
+                _ => return Err("\"discard_from\" is invalid; use quorlited recover --discard-from".to_owned()),
+            },
+        };
         if let Some(duplicate) = members.iter().find(|known| known.name == name || known.address == addr) {
             return Err(format!(
                 "nodes {} and {name} have the same id or address",
@@ -179,6 +201,7 @@ fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
             name: name.to_owned(),
             address: addr.to_owned(),
             voter: !is_replica,
+            discard_from,
         });
     }
     if !members.iter().any(|member| member.voter) {

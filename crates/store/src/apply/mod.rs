@@ -54,7 +54,8 @@ use command::request::{IdempotencyKey, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy,
+    reply_bytes,
 };
 use tokio::time::Instant;
 
@@ -76,8 +77,6 @@ pub use sqlite::Error;
 
 #[cfg(test)]
 mod tests;
-
-const SETTINGS_ALREADY_INITIALIZED: &str = "the cluster settings are already initialized";
 
 /// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
 /// buffered replies are delivered before more entries are applied.
@@ -171,6 +170,10 @@ pub(crate) struct PublishedState {
     pub wants_changes: Arc<AtomicBool>,
     /// The index of the committed entry that is being applied, and when its first attempt started.
     pub applying: Arc<Mutex<Option<(u64, Instant)>>>,
+    /// Interrupts the statements of the current write connection.
+    pub interrupt: Arc<Mutex<Interrupt>>,
+    /// The longest time that this process has spent on one batch of entries, in milliseconds.
+    pub apply_time_max_ms: Arc<AtomicU64>,
     /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
     /// exactly those entries.
     pub mispredicted_batches: Arc<AtomicU64>,
@@ -297,11 +300,19 @@ impl Applier {
     fn publish_state(&self) {
         if let Some(published) = &self.published {
             *published.applying.lock() = None;
+            *published.interrupt.lock() = self.interrupt_handle();
             *published.known_keys.lock() = self.known_keys();
             let enforces = self.database().writer.enforces_foreign_keys();
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
             published.captures_changes.store(captures, Ordering::Relaxed);
+        }
+    }
+
+    fn record_apply_time(&self, started_at: Instant) {
+        if let Some(published) = &self.published {
+            let elapsed_ms = started_at.elapsed().as_millis() as u64;
+            published.apply_time_max_ms.fetch_max(elapsed_ms, Ordering::Relaxed);
         }
     }
 
@@ -345,7 +356,9 @@ impl Applier {
         #[cfg(debug_assertions)]
         thread::notify_batch_listener(batch);
         self.finish_rollback()?;
+        let started_at = Instant::now();
         let applied = self.apply_entries(batch, replies);
+        self.record_apply_time(started_at);
         if applied.is_err() {
             self.crash_guard.clear();
             self.open_batch = None;
@@ -664,22 +677,12 @@ impl Applier {
         Ok(EntryOutcome::Applied(reply))
     }
 
-    /// Applies a `Settings` entry. The first such entry initializes the cluster settings. Later `Settings` entries can
-    /// change only the SQLite version in the settings, so that all nodes switch versions at the same entry (invariant
-    /// D11).
+    /// Initializes the cluster settings, unless an earlier entry has done so.
     fn apply_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        let stored = ClusterSettings::decode_stored(&self.database().writer.state().settings);
-        let is_compatible = |stored: &ClusterSettings| {
-            stored.foreign_keys == settings.foreign_keys && stored.extensions == settings.extensions
-        };
-        if stored.as_ref().is_some_and(|stored| !is_compatible(stored)) {
-            return Ok(WriteReply::failed(SETTINGS_ALREADY_INITIALIZED, "settings_initialized"));
+        match self.database().writer.state().settings.is_empty() {
+            true => self.store_settings(settings),
+            false => Ok(WriteReply::default()),
         }
-        self.store_settings(&ClusterSettings {
-            auto_backups_off: stored.as_ref().is_some_and(|stored| stored.auto_backups_off),
-            captures_changes: stored.map_or(settings.captures_changes, |stored| stored.captures_changes),
-            ..settings.clone()
-        })
     }
 
     /// Updates individual settings. The new values take effect from the next entry.

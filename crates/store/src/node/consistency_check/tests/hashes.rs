@@ -50,7 +50,7 @@ fn node_that_differs_from_two_others_has_diverged() {
 #[test]
 fn two_differing_nodes_tie() {
     let comparison = compare_independent_nodes(&node_ids(&[1, 2]), &content_reports(&[(1, 7), (2, 8)]));
-    assert_eq!(minority_ids(&comparison), []);
+    assert!(minority_ids(&comparison).is_empty());
     assert_eq!(comparison.tie, Some((HashKind::Content, 100)));
 }
 
