@@ -8,6 +8,8 @@
 
 use std::time::{Duration, Instant};
 
+use common::root_cause;
+
 #[cfg(test)]
 mod tests;
 
