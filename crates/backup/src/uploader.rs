@@ -12,12 +12,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
 use chrono::{DateTime, NaiveDateTime, Utc};
+use common::duration;
 use futures_util::{StreamExt, stream};
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
 use service::operation::{BackupFormat, BackupRequest};
 use service::read::BodyStream;
 use service::transfer::BackupStream;
-use service::{ResponseBody, Service, TruncatedBody, duration};
+use service::{ResponseBody, Service, TruncatedBody};
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::{Instant as TokioInstant, MissedTickBehavior};

@@ -4,6 +4,7 @@
 //! It therefore uses hyper directly, without the connection pool and URL handling of reqwest.
 
 use bytes::Bytes;
+use common::root_cause;
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
@@ -13,7 +14,7 @@ use tokio::net::TcpStream;
 
 use crate::nodes::NodeList;
 use crate::retry::TransportError;
-use crate::settings::{Credentials, root_cause};
+use crate::settings::Credentials;
 
 /// A connection to one of several nodes, which is opened by the first request. It never retries a request.
 pub struct Connection {

@@ -8,7 +8,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::settings::root_cause;
+use common::root_cause;
 
 #[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
+use common::duration;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
@@ -20,7 +21,7 @@ use hyper::{HeaderMap, Method, StatusCode, Uri};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
-use service::{Caller, ReadLevel, Service, duration};
+use service::{Caller, ReadLevel, Service};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};

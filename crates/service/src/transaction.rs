@@ -35,6 +35,7 @@ use command::request::{
     StatementResult,
 };
 use command::rows::RowEncoder;
+use common::duration;
 use net::BoxFuture;
 use store::error::WriteOutcome;
 use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};
@@ -45,7 +46,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::error::{Error, FailureKind};
 use crate::operation::{Operation, OperationResponse};
 use crate::route::RouteError;
-use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize, duration};
+use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize};
 
 #[cfg(test)]
 mod tests;
