@@ -239,7 +239,7 @@ impl NodePool {
 enum Health {
     /// The node accepts requests, or has not been checked.
     Ready,
-    /// The node reports that it is not ready, or refuses connections.
+    /// The node reports that it is not ready, or does not accept connections.
     Unready,
     /// The health check timed out.
     Unresponsive,

@@ -51,7 +51,7 @@ impl From<reqwest::Error> for TransportError {
 /// How an attempt failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttemptFailure {
-    /// The attempt definitely had no effect, e.g. because the connection was refused or the node has no leader.
+    /// The attempt definitely had no effect, e.g. because the node is down or has no leader.
     NoEffect,
     /// The outcome is unknown, but nothing suggests a crash, e.g. because the node is frozen.
     Timeout,
