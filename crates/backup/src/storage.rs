@@ -19,6 +19,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
+use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::{Stream, StreamExt, stream};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
@@ -35,7 +36,7 @@ use store::node::backup::Revision;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 
-use crate::config::{self, AwsProfile, BucketAccess, ConfigObject, ConfigResult};
+use crate::config::{self, AwsProfile, BucketAccess};
 use crate::encryption::{self, EncryptionKey};
 use crate::google::GoogleBucket;
 use crate::uploader::ClockSource;

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use reqwest::{Certificate, Identity, NoProxy, Proxy, RequestBuilder};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use common::root_cause;
+use reqwest::{Certificate, Identity, NoProxy, Proxy};
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +26,7 @@ pub struct ClientSettings {
     pub tls: ClientTlsOptions,
 }
 
-/// The value of the `Authorization` header.
+/// How a client authenticates.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Credentials {
     /// HTTP Basic authentication.
@@ -39,11 +41,13 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// Adds the credentials to `request`.
-    pub fn authorize(&self, request: RequestBuilder) -> RequestBuilder {
+    /// Returns the value of the `Authorization` header.
+    pub(crate) fn header_value(&self) -> String {
         match self {
-            Credentials::Password { user, password } => request.basic_auth(user, Some(password)),
-            Credentials::Token(token) => request.bearer_auth(token),
+            Credentials::Password { user, password } => {
+                format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
+            }
+            Credentials::Token(token) => format!("Bearer {token}"),
         }
     }
 }
@@ -190,7 +194,7 @@ impl ClientSettings {
     /// # Errors
     ///
     /// Fails if a certificate, a key or a proxy variable is unusable.
-    pub fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
+    pub(crate) fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
         let builder = self.tls.create_client_builder(self.endpoints.scheme)?;
         let built = builder.connect_timeout(connect_timeout).build();
         built.map_err(|error| SettingsError(format!("could not create the HTTP client: {}", root_cause(&error))))
@@ -250,14 +254,6 @@ fn read_file(path: &Path) -> Result<Vec<u8>, SettingsError> {
 
 fn invalid_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SettingsError {
     SettingsError(format!("{}: {reason}", path.display()))
-}
-
-/// Returns the message of the root cause, because the outer errors only describe library internals.
-pub fn root_cause(mut error: &dyn std::error::Error) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error.to_string()
 }
 
 /// Loopback addresses, which always bypass the proxy.

@@ -245,6 +245,9 @@ pub struct AbortTransaction {
     /// The idempotency key of the transaction's COMMIT.
     #[prost(message, optional, tag = "1")]
     pub key: Option<IdempotencyKey>,
+    /// If not empty, replaces the message of the stored reply, which any later entry with the same key receives.
+    #[prost(string, tag = "2")]
+    pub note: String,
 }
 
 /// The empty payload of [`CommandAction::Verify`], which starts a consistency check.
@@ -349,12 +352,9 @@ pub struct ExtensionId {
 /// change them.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ClusterSettings {
-    /// Whether foreign keys are enforced (`-fk`).
-    #[prost(bool, tag = "1")]
+    /// Whether foreign keys are enforced (`-fk`). Always encoded, because empty settings mean "not initialized".
+    #[prost(bool, required, tag = "1")]
     pub foreign_keys: bool,
-    /// The SQLite version that the cluster runs.
-    #[prost(string, tag = "3")]
-    pub sqlite: String,
     /// The extensions that every connection loads, sorted by name.
     #[prost(message, repeated, tag = "4")]
     pub extensions: Vec<ExtensionId>,

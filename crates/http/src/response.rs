@@ -186,10 +186,6 @@ impl Body for Payload {
     }
 }
 
-/// The error code for an idempotency key that was reused with a different body. Unlike other rejected writes, which
-/// have status 200, this error has status 422.
-const KEY_REUSED_CODE: &str = "key_reused";
-
 /// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
 const WRITE_DISCARDED_CODE: &str = "write_discarded";
 
@@ -230,7 +226,8 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
-        FailureKind::WriteTimeout | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
+        FailureKind::WriteTimeout | FailureKind::WriteTooExpensive => Some(WRITE_DISCARDED_CODE),
+        FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
@@ -298,7 +295,7 @@ pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> Api
         ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);
-    if failure.code == KEY_REUSED_CODE {
+    if failure.code == service::KEY_REUSED {
         response.status = StatusCode::UNPROCESSABLE_ENTITY;
     }
     response

@@ -8,12 +8,13 @@ use std::time::{Duration, SystemTime};
 
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use common::duration;
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, Role, StateHash, panic_counts, sqlite_version,
 };
-use service::{Error, Permission, Service, VERSION, duration};
+use service::{Error, Permission, Service, VERSION};
 
 use crate::ApiState;
 use crate::endpoint::GET;

@@ -159,14 +159,16 @@ impl From<Error> for HranaError {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::NotAppended => "SQLITE_BUSY",
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded => "SQLITE_INTERRUPT",
+            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive => {
+                "SQLITE_INTERRUPT"
+            }
             FailureKind::DiskFull => "SQLITE_FULL",
             FailureKind::TooLarge => "SQLITE_TOOBIG",
             FailureKind::Unauthorized => "SQLITE_AUTH",
             // The transaction definitely had no effect and can be retried.
             FailureKind::TransactionConflict => "SQLITE_BUSY",
             FailureKind::TransactionAborted => "TRANSACTION_TIMEOUT",
-            FailureKind::Unknown => "TRANSACTION_UNKNOWN",
+            FailureKind::Unknown | FailureKind::Conflict => "TRANSACTION_UNKNOWN",
             _ => "SQLITE_UNKNOWN",
         };
         Self::new(code, error.to_string())

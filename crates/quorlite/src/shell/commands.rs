@@ -169,7 +169,7 @@ pub fn unknown_command_error(line: &str) -> ClientError {
     if let Some(hint) = other_shell_command_hint(line) {
         return ClientError::Usage(format!("unknown command {word}: {hint}"));
     }
-    let nearest = syntax::closest_match(word, COMMANDS.iter().map(|command| command.name));
+    let nearest = common::closest_match(word, COMMANDS.iter().map(|command| command.name));
     let hint = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
     ClientError::Usage(format!("unknown command {word}: {hint}"))
 }
@@ -709,7 +709,7 @@ fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), Client
         return session.print(&format!("{}s", session.settings.timeout.as_secs_f64()));
     }
     let invalid = || ClientError::Usage(format!("invalid duration '{argument}'. Use a value such as 90s or 10m"));
-    session.settings.timeout = parse_duration(argument).ok_or_else(invalid)?;
+    session.settings.timeout = parse_duration(argument).ok().ok_or_else(invalid)?;
     Ok(())
 }
 

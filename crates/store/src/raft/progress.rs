@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use command::Position;
+use common::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -92,6 +93,8 @@ impl NodeProgress {
                 captures_changes: Arc::default(),
                 wants_changes: Arc::default(),
                 applying: Arc::default(),
+                interrupt: Arc::default(),
+                apply_time_max_ms: Arc::default(),
                 mispredicted_batches: Arc::default(),
             },
             apply_wait: ApplyWait::default(),
@@ -146,6 +149,9 @@ impl NodeProgress {
         databases: &Databases,
         has_other_voters: bool,
     ) -> Result<(), String> {
+        if matches!(error, sqlite::Error::Interrupted) && self.health.quarantine.is_active() {
+            return Ok(());
+        }
         let reason = format!("apply: {}", error_chain(error));
         if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
             return Err(reason);
@@ -155,6 +161,16 @@ impl NodeProgress {
         }
         self.health.quarantine.enter(databases.current().number(), &reason);
         Ok(())
+    }
+
+    /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
+    /// on a diverged database, and a resync replaces that database anyway.
+    pub(crate) fn interrupt_if_quarantined(&self) {
+        // A resync needs this lock to publish its new connection, so that connection is never interrupted by mistake.
+        let applying = self.apply_status.applying.lock();
+        if applying.is_some() && self.health.quarantine.is_active() {
+            self.apply_status.interrupt.lock().request();
+        }
     }
 
     /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.
@@ -212,7 +228,7 @@ pub(crate) enum ApplyRetryMode {
 
 /// Exponential backoff between attempts to apply one batch.
 pub(super) struct RetryBackoff {
-    next: Duration,
+    delays: Backoff,
     attempt_started: Instant,
 }
 
@@ -229,7 +245,7 @@ impl Default for ApplyWait {
 impl RetryBackoff {
     pub(super) fn new() -> Self {
         Self {
-            next: BACKOFF_MIN,
+            delays: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             attempt_started: Instant::now(),
         }
     }
@@ -292,8 +308,10 @@ impl ApplyWait {
         self.record_pause(error, index);
         // An attempt that ran for a long time has probably written a lot of data. Wait at least as long as the attempt
         // took, up to `BACKOFF_MAX`, to leave disk bandwidth for other work.
-        let delay = backoff.next.max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
-        backoff.next = (backoff.next * 2).min(BACKOFF_MAX);
+        let delay = backoff
+            .delays
+            .next_delay()
+            .max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
         let mut retry_mode = self.retry_mode.subscribe();
         let should_retry = tokio::select! {
             biased;

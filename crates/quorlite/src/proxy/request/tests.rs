@@ -1,0 +1,82 @@
+//! Tests retry policies, header forwarding and DNS rebinding protection.
+
+use hyper::Request;
+
+use super::*;
+
+fn make_request_head(line: &str, headers: &[(&str, &str)]) -> Parts {
+    let (method, uri) = line.split_once(' ').unwrap();
+    let mut request = Request::builder().method(method).uri(uri);
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    request.body(()).unwrap().into_parts().0
+}
+
+#[test]
+fn retry_policy_depends_on_method_and_url() {
+    for (line, expected) in [
+        ("GET /db/query?q=SELECT", RetryPolicy::Always),
+        ("POST /db/query", RetryPolicy::Always),
+        ("GET /nodes", RetryPolicy::Always),
+        ("POST /db/execute?timings", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/request?queue", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/execute?queue", RetryPolicy::IfNoEffect),
+        ("POST /db/execute?wait&%71ueue=1", RetryPolicy::IfNoEffect),
+        ("POST /db/execute?dry_run", RetryPolicy::Always),
+        ("POST /v2/pipeline", RetryPolicy::WithIdempotencyKey),
+        ("POST /", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/subscribe", RetryPolicy::Always),
+        ("POST /db/transaction/commit", RetryPolicy::Always),
+        ("POST /db/load", RetryPolicy::IfNoEffect),
+        ("DELETE /remove", RetryPolicy::IfNoEffect),
+    ] {
+        assert_eq!(choose_retry_policy(&make_request_head(line, &[])), expected, "{line}");
+    }
+}
+
+#[test]
+fn a_statement_in_a_transaction_is_resent_only_in_a_session() {
+    let headers = [(TRANSACTION_HEADER, "token"), (SESSION_HEADER, "state")];
+    for line in ["POST /db/execute", "GET /db/query?q=SELECT"] {
+        let policies = [1, 2].map(|count| choose_retry_policy(&make_request_head(line, &headers[..count])));
+        assert_eq!(policies, [RetryPolicy::IfNoEffect, RetryPolicy::WithIdempotencyKey]);
+    }
+}
+
+#[test]
+fn hop_by_hop_headers_are_not_forwarded() {
+    let head = make_request_head(
+        "POST /db/execute",
+        &[
+            ("host", "localhost:4000"),
+            ("connection", "close, x-mine"),
+            ("x-mine", "1"),
+            ("x-quorlite-attempt", "first"),
+            ("expect", "100-continue"),
+            ("authorization", "Basic YTpi"),
+            ("idempotency-key", "order-17"),
+        ],
+    );
+    let forwarded = upstream_headers(&head.headers);
+    let mut names: Vec<&str> = forwarded.keys().map(HeaderName::as_str).collect();
+    names.sort_unstable();
+    assert_eq!(names, ["authorization", "idempotency-key"]);
+}
+
+#[test]
+fn foreign_host_name_is_treated_as_dns_rebinding() {
+    for (host, expected) in [
+        ("localhost:4000", false),
+        ("127.0.0.1:4000", false),
+        ("[::1]:4000", false),
+        ("evil.example:4000", true),
+        ("evil.example", true),
+    ] {
+        assert_eq!(
+            is_dns_rebinding(&make_request_head("GET /status", &[("host", host)])),
+            expected,
+            "{host}"
+        );
+    }
+}
