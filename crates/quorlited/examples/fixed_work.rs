@@ -1,5 +1,5 @@
-//! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`. Usage: `fixed_work WORK
-//! REQUESTS`, where `WORK` names the workload (e.g. `write`) and `REQUESTS` is the number of requests.
+//! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`. Usage: `fixed_work
+//! WORK REQUESTS`, where `WORK` names the workload (e.g. `write`) and `REQUESTS` is the number of requests.
 //!
 //! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
 //! inline, so that thread scheduling does not affect the count. All workloads share the same minimal client.

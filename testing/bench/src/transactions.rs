@@ -1,8 +1,8 @@
 //! Benchmarks interactive transactions. Each client reads an account balance, updates two balances and commits.
 //!
-//! Each statement is a separate request, as in pgbench. `tests/performance/transactions` runs this benchmark and pgbench
-//! alternately to compare Quorlite with PostgreSQL. Accounts are chosen at random from a table large enough that
-//! transactions rarely conflict.
+//! Each statement is a separate request, as in pgbench. `tests/performance/transactions` runs this benchmark and
+//! pgbench alternately to compare Quorlite with PostgreSQL. Accounts are chosen at random from a table large enough
+//! that transactions rarely conflict.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};

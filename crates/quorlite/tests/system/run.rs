@@ -1,6 +1,6 @@
 //! Tests `quorlite run` with a real application and a real node: existing data, unsupported setups, port forwarding and
-//! failover. Each of the two simulated machines has its own directory and port. `tests/supervisor/takeovers` tests many more
-//! crashes.
+//! failover. Each of the two simulated machines has its own directory and port. `tests/supervisor/takeovers` tests many
+//! more crashes.
 
 mod files;
 mod operations;

@@ -86,7 +86,8 @@ pets() {
 }
 
 # Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
-# target/release, and `cargo build` adds the shell. tests/deployment/readme-tour runs the same pages with the real Cargo.
+# target/release, and `cargo build` adds the shell. tests/deployment/readme-tour runs the same pages with the real
+# Cargo.
 cargo() {
   mkdir -p target/release
   case $* in
