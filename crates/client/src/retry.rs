@@ -8,7 +8,7 @@
 
 use std::time::{Duration, Instant};
 
-use common::root_cause;
+use common::{Backoff, root_cause};
 
 #[cfg(test)]
 mod tests;
@@ -79,7 +79,7 @@ pub struct Retry {
     policy: RetryPolicy,
     timeout: Duration,
     first_failed_at: Option<Instant>,
-    backoff: Duration,
+    backoff: Backoff,
     lost_attempts: u32,
     is_outcome_unknown: bool,
 }
@@ -91,7 +91,7 @@ impl Retry {
             policy,
             timeout,
             first_failed_at: None,
-            backoff: BACKOFF_MIN,
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             lost_attempts: 0,
             is_outcome_unknown: false,
         }
@@ -100,8 +100,7 @@ impl Retry {
     /// Records a failed attempt. Returns the delay before the next attempt, or `None` if there must be none.
     pub fn next_delay(&mut self, failure: AttemptFailure) -> Option<Duration> {
         self.is_outcome_unknown |= failure != AttemptFailure::NoEffect;
-        let mut delay = self.backoff;
-        self.backoff = BACKOFF_MAX.min(delay * 2);
+        let mut delay = self.backoff.next_delay();
         if failure == AttemptFailure::Lost {
             self.lost_attempts += 1;
             delay = delay.max(LOST_BACKOFF_MIN);

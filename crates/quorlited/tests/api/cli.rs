@@ -1,6 +1,9 @@
 //! End-to-end tests of the server's command line and startup errors.
 
 use std::path::Path;
+use std::process::Command;
+
+use launcher::{ServerProcess, Signal, http_get, poll_until};
 
 use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
@@ -179,4 +182,50 @@ async fn non_utf8_paths_and_arguments_are_tolerated() {
     assert_eq!(server.get("/status?key=extensions.names").await.body, "[]");
     assert!(server.get("/debug/vars?key=cmdline").await.body.contains("n\u{fffd}"));
     server.stop().await;
+}
+
+/// Starts `quorlited -ephemeral` with `temp_dir` as the system's temporary directory. Returns the process and the first
+/// line of its standard output, which is empty if the process exits first.
+fn start_ephemeral_node(temp_dir: &Path, args: &[&str]) -> (ServerProcess, String) {
+    let output = tempfile::NamedTempFile::new().unwrap();
+    let mut command = Command::new("sh");
+    command.args(["-c", "exec \"$@\" >\"$0\""]).arg(output.path());
+    command
+        .args([env!("CARGO_BIN_EXE_quorlited"), "-ephemeral"])
+        .args(args)
+        .env("TMPDIR", temp_dir);
+    let mut node = ServerProcess::spawn(command, tempfile::tempfile().unwrap()).unwrap();
+    let line = poll_until("the URL", || {
+        let text = std::fs::read_to_string(output.path()).unwrap();
+        (text.ends_with('\n') || node.try_wait().unwrap().is_some()).then_some(text)
+    });
+    (node, line.unwrap())
+}
+
+#[test]
+fn ephemeral_nodes_print_their_urls_when_ready_and_clean_up() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let count_directories = || std::fs::read_dir(temp_dir.path()).unwrap().count();
+    // An ordinary node would not exit before the test times out.
+    let start = |signal| (start_ephemeral_node(temp_dir.path(), &["-stop-delay=1h"]), signal);
+    let nodes = [Signal::TERM, Signal::INT].map(start);
+    assert_eq!(count_directories(), 2);
+    for ((mut node, line), signal) in nodes {
+        let address = line
+            .trim_end()
+            .strip_prefix("http://")
+            .unwrap_or_else(|| panic!("{}", node.log()));
+        assert_eq!(http_get(address, "/readyz").unwrap().0, 200);
+        let members = String::from_utf8(http_get(address, "/nodes").unwrap().1).unwrap();
+        assert!(
+            members.contains(address) && !members.contains("127.0.0.1:0"),
+            "{members}"
+        );
+        node.send_signal(signal).unwrap();
+        let status = poll_until("the exit", || node.try_wait().unwrap()).unwrap();
+        assert!(status.success(), "{}", node.log());
+    }
+    assert_eq!(count_directories(), 0);
+    let (failed, line) = start_ephemeral_node(temp_dir.path(), &["-auth", "/no/such/file"]);
+    assert_eq!((line.as_str(), count_directories()), ("", 0), "{}", failed.log());
 }

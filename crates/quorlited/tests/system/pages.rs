@@ -78,6 +78,9 @@ fn run_workload(page: &str) {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(page.replace('/', "-"));
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir_all(dir.join("home")).unwrap();
+    if blocks.iter().any(|block| block.commands.contains("npx vitest")) {
+        install_vitest();
+    }
     let mut script = SESSION_PRELUDE.to_owned();
     for (number, block) in blocks.iter().enumerate() {
         script += &format!("exec >$PAGE/{number}.txt\n{}", block.script());
@@ -103,6 +106,15 @@ fn run_workload(page: &str) {
         );
     }
     fs::remove_dir_all(&dir).unwrap();
+}
+
+/// Installs Vitest next to the pages' directories, because a page's session has no network access.
+fn install_vitest() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("vitest");
+    let mut npm = Command::new("npm");
+    npm.args(["install", "--prefer-offline", "--no-audit", "--no-fund", "--prefix"]);
+    let output = npm.arg(dir).args(["vitest@3.2.4", "vite@6"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Runs a script in new Linux namespaces. When the shell exits, the kernel kills every process that the script started.
