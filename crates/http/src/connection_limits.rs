@@ -33,11 +33,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
 use tracing::{debug, warn};
 
-use crate::request::PROGRESS_BYTES;
-use crate::server::raw_unavailable_response;
+use crate::response::TEXT_CONTENT_TYPE;
 
 #[cfg(test)]
 mod tests;
+
+/// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
+/// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
+/// network.
+pub const PROGRESS_BYTES: usize = 4 * 1024;
 
 /// Determines the share of slots that one client address cannot use. With a divisor of 8, a single address may use at
 /// most seven eighths of the slots. Otherwise a client whose connections are all busy could lock out all other clients.
@@ -499,4 +503,13 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_shutdown(context)
     }
+}
+
+/// Builds a raw 503 response for a connection that is closed before its request has been read.
+pub(crate) fn raw_unavailable_response(text: &str) -> String {
+    format!(
+        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT_CONTENT_TYPE}\r\nContent-Length: {}\r\n\
+         Connection: close\r\n\r\n{text}",
+        text.len()
+    )
 }

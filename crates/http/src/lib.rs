@@ -16,10 +16,12 @@
 //! * The memory that a streamed read uses depends on the size of a chunk or a row, not on the size of the result
 //!   (invariant D12).
 //! * A SQL request receives status 503 only if it definitely was not appended to the Raft log (invariant D9); see
-//!   [`response::sql_error`].
+//!   `failure::sql_error`.
 
 mod connection_limits;
 pub mod endpoint;
+mod failure;
+mod history;
 pub mod json;
 mod libsql;
 mod live;
@@ -35,7 +37,7 @@ use service::Service;
 use service::node::Config;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
-use crate::endpoint::debug::MetricsHistory;
+use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 
 #[cfg(test)]
@@ -44,6 +46,9 @@ mod tests;
 /// Upper limit of the memory budget for buffered request bodies. The budget normally equals the node's read memory
 /// limit, so this cap matters only on machines with a lot of memory. Streamed bodies are not counted.
 const BODY_MEMORY_BYTES_MAX: u64 = 2 << 30;
+
+/// The ALPN protocols advertised in the TLS handshake, in order of preference.
+const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
 
 /// Configuration of the HTTP API.
 #[derive(Clone, Debug)]
@@ -96,7 +101,7 @@ pub struct ApiState {
     body_memory_bytes_max: usize,
     last_backup: Mutex<Option<SystemTime>>,
     /// Metric samples from the last 15 minutes, for the console's charts.
-    pub(crate) history: MetricsHistory,
+    pub(crate) history: Arc<MetricsHistory>,
     pub(crate) live_queries: LiveQueries,
     /// A change feed holds this lock while it reads a large backlog of changes. As a result, the feeds that are
     /// catching up use at most one CPU core in total.
@@ -118,7 +123,7 @@ impl ApiState {
             body_memory: Arc::new(Semaphore::new(body_memory_bytes_max)),
             body_memory_bytes_max,
             last_backup: Mutex::default(),
-            history: MetricsHistory::default(),
+            history: Arc::default(),
             live_queries: LiveQueries::default(),
             feed_backlog_lock: tokio::sync::Mutex::default(),
             is_stopping: watch::Sender::new(false),

@@ -29,8 +29,6 @@ use service::{
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::ApiState;
-use crate::endpoint::changes::MessageSource;
 use crate::json::changes::{FeedMessage, write_cell};
 use crate::json::results::VISIBLE_INDEX_QUERY;
 use crate::json::writer::{JsonWriter, Pretty, value_bytes_max};
@@ -68,6 +66,24 @@ const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 
 /// A query that lists the root page of each table and index, along with the name of its table.
 const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
+
+/// A source of messages for one client: a live query or the change feed.
+pub(crate) trait MessageSource: Send + 'static {
+    /// Waits for the next messages. This method is cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error message, which is sent to the client before the stream ends.
+    fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
+
+    /// Returns the log index from which the client can resume, or `None` if it must start over.
+    fn position(&self) -> Option<u64>;
+
+    /// Restricts future messages to what `identity` may read.
+    ///
+    /// Returns false if the source cannot apply the restriction, in which case the stream must end.
+    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
+}
 
 /// A node's live queries. Subscriptions share one query if they have the same statement and key columns, and if their
 /// users are allowed to read the same tables.
@@ -150,7 +166,13 @@ impl Subscription {
     ///
     /// Fails in the same cases as a read, if `read` does not contain exactly one statement, or if SQLite reports an
     /// error for the query.
-    pub async fn subscribe(state: &Arc<ApiState>, caller: &Caller, read: SqlRequest, key: &str) -> Result<Self, Error> {
+    pub async fn subscribe(
+        service: &Service,
+        queries: &LiveQueries,
+        caller: &Caller,
+        read: SqlRequest,
+        key: &str,
+    ) -> Result<Self, Error> {
         let statement = match read.statements.as_slice() {
             [statement] if !has_multiple_statements(&statement.sql) => statement,
             _ => {
@@ -159,23 +181,18 @@ impl Subscription {
                 ));
             }
         };
-        let service = &state.service;
         service.enable_change_capture(caller.timeout).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
         let tables = caller.identity.tables().cloned();
         // Equal statements have equal `Debug` output, so it can serve as a map key.
         let query_key = format!("{statement:?} {key} {tables:?}");
         let live_query = {
-            let mut live_queries = state
-                .live_queries
-                .by_query_key
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut live_queries = queries.by_query_key.lock().unwrap_or_else(PoisonError::into_inner);
             live_queries.retain(|_, live_query| live_query.strong_count() > 0);
             match live_queries.get(&query_key).and_then(Weak::upgrade) {
                 Some(live_query) => live_query,
                 None => {
-                    let live_query = start_live_query(state, caller, statement.clone(), key)?;
+                    let live_query = start_live_query(service, queries, caller, statement.clone(), key)?;
                     live_queries.insert(query_key, Arc::downgrade(&live_query));
                     live_query
                 }
@@ -274,12 +291,12 @@ async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &Sq
 
 /// Spawns a task that reruns a query whenever its tables change, until it has no subscribers.
 fn start_live_query(
-    state: &ApiState,
+    service: &Service,
+    queries: &LiveQueries,
     caller: &Caller,
     statement: Statement,
     key: &str,
 ) -> Result<Arc<LiveQuery>, Error> {
-    let service = &state.service;
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
         result: Ok(ResultSet::default()),
@@ -303,7 +320,7 @@ fn start_live_query(
         versions: version_sender,
         current_through: current_through_sender,
         applied_before_run: 0,
-        rate_limiter: Arc::clone(&state.live_queries.rate_limiter),
+        rate_limiter: Arc::clone(&queries.rate_limiter),
         next_run: Instant::now(),
     };
     tokio::spawn(runner.run(Arc::downgrade(&live_query)));

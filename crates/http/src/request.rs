@@ -27,7 +27,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
-use crate::connection_limits::BusyGuard;
+use crate::connection_limits::{BusyGuard, PROGRESS_BYTES};
 use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
 use crate::json::results::ResponseStyle;
 use crate::response::{self, ApiResponse};
@@ -118,7 +118,7 @@ impl ApiRequest {
         };
         let mut first_frame = Bytes::new();
         let mut combined: Vec<u8> = Vec::new();
-        while let Some(data) = body.next().await.map_err(response::body_error)? {
+        while let Some(data) = body.next().await.map_err(body_error)? {
             if first_frame.len() + combined.len() + data.len() > bytes_max {
                 let text = format!("request body is longer than {bytes_max} bytes");
                 return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
@@ -427,11 +427,6 @@ fn parse_hex_byte(pair: &[u8]) -> Option<u8> {
     u8::try_from(value).ok()
 }
 
-/// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
-/// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
-/// network.
-pub const PROGRESS_BYTES: usize = 4 * 1024;
-
 /// Maximum number of bytes to read and discard from a body that the endpoint did not consume. For a longer body, it is
 /// cheaper to close the connection. Go's HTTP server, and therefore rqlite, uses the same limit.
 const DRAIN_BYTES_MAX: usize = 256 * 1024;
@@ -703,7 +698,7 @@ impl ChunkReader {
             match body.next().await {
                 Ok(Some(data)) => self.buffer.extend_from_slice(&data),
                 Ok(None) => self.body = None,
-                Err(error) => return Err(Box::new(response::body_error(error))),
+                Err(error) => return Err(Box::new(body_error(error))),
             }
         }
         let length = self.buffer.len().min(UPLOAD_CHUNK_BYTES);
@@ -765,4 +760,13 @@ impl Utf8Validator {
     pub fn is_complete(&self) -> bool {
         self.partial_char.is_empty()
     }
+}
+
+/// Builds the error response for a request whose body could not be read. No part of the request was executed.
+pub fn body_error(error: BodyError) -> ApiResponse {
+    let status = match error {
+        BodyError::Broken(_) => StatusCode::BAD_REQUEST,
+        BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
+    };
+    ApiResponse::failure(status, error)
 }

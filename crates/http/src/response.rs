@@ -1,12 +1,7 @@
-//! Builds API responses, and maps errors to status codes, messages and error codes.
+//! Builds API responses.
 //!
 //! An [`ApiResponse`] has a status, headers and a body that is either buffered or streamed. The `server` module
 //! converts it to HTTP.
-//!
-//! This module decides how service errors are reported. Clients retry on status 503, so that status is used only for
-//! requests that definitely were not appended to the log (invariant D9). For example, a write that arrives while there
-//! is no leader receives 503. If the leader fails after a write was proposed, the write may have been committed. The
-//! client then receives status 200, as in rqlite, with the error code `outcome_unknown`.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -18,14 +13,10 @@ use command::request::RequestFailure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, TruncatedBody, into_reserved_bytes};
+use service::{TruncatedBody, into_reserved_bytes};
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::request::{ApiRequest, BodyError};
-
-#[cfg(test)]
-mod tests;
 
 /// The content type of JSON.
 pub const JSON_CONTENT_TYPE: &str = "application/json; charset=utf-8";
@@ -186,85 +177,8 @@ impl Body for Payload {
     }
 }
 
-/// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
-const WRITE_DISCARDED_CODE: &str = "write_discarded";
-
 /// The `Retry-After` value, in seconds, for a failed request that is safe to retry.
 const RETRY_AFTER_S: u32 = 1;
-
-/// Builds the error response for a failed SQL request.
-pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
-    let style = request.params.style();
-    let code = match error.kind() {
-        FailureKind::NoLeader
-        | FailureKind::NoRedirect
-        | FailureKind::Redirect
-        | FailureKind::NotOpen
-        | FailureKind::NotReady
-        | FailureKind::Busy
-        | FailureKind::Failed
-        | FailureKind::Unauthorized => return operation_error(request, "", error),
-        FailureKind::TooLarge => return ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, error),
-        FailureKind::Unreachable => {
-            let message = format!(
-                "dial tcp {}: connect: {}",
-                error.address,
-                go_style_os_error(&error.message)
-            );
-            return request_failed(style, message, Some(NOT_APPENDED));
-        }
-        // Use status 409, so that a client that checks only the status does not assume that its COMMIT succeeded.
-        FailureKind::TransactionConflict | FailureKind::TransactionAborted | FailureKind::TransactionCommitted => {
-            let code = match error.kind() {
-                FailureKind::TransactionConflict => "transaction_conflict",
-                FailureKind::TransactionCommitted => "transaction_committed",
-                _ => "transaction_aborted",
-            };
-            return ApiResponse {
-                status: StatusCode::CONFLICT,
-                ..request_failed(style, &error.message, Some(code))
-            };
-        }
-        FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
-        FailureKind::WriteTimeout | FailureKind::WriteTooExpensive => Some(WRITE_DISCARDED_CODE),
-        FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
-        FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
-        FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
-    };
-    let tail = ResponseTail {
-        error: Some(error.to_string()),
-        code: code.map(Cow::Borrowed),
-        sqlite_code: error.sqlite_code,
-        ..ResponseTail::default()
-    };
-    without_results(style, &tail)
-}
-
-/// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one
-/// line of text. If the error has no specific status and is therefore reported as 500, the line starts with `prefix`.
-pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> ApiResponse {
-    match error.kind() {
-        FailureKind::NoLeader | FailureKind::NotOpen | FailureKind::NotReady | FailureKind::Busy => retry_later(error),
-        FailureKind::Redirect => {
-            let url = format!("{}{}", error.address, request.target());
-            ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, url)
-        }
-        FailureKind::NoRedirect => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
-        FailureKind::Conflict => ApiResponse::failure(StatusCode::CONFLICT, error),
-        FailureKind::Unauthorized => ApiResponse::failure(StatusCode::UNAUTHORIZED, error),
-        FailureKind::NoSuchTable => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
-        _ => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, format!("{prefix}{error}")),
-    }
-}
-
-/// Builds the error response for a request whose body could not be read. No part of the request was executed.
-pub fn body_error(error: BodyError) -> ApiResponse {
-    let status = match error {
-        BodyError::Broken(_) => StatusCode::BAD_REQUEST,
-        BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
-    };
-    ApiResponse::failure(status, error)
-}
 
 /// Builds a 503 response for a request that definitely was not executed, e.g. because the node is overloaded, is still
 /// starting or has no leader.
@@ -312,14 +226,4 @@ pub fn finish_results(results: ResultsWriter, tail: &ResponseTail) -> ApiRespons
         Ok(bytes) => ApiResponse::json(bytes),
         Err(unencodable) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, unencodable),
     }
-}
-
-/// Formats an OS error as Go does: with a lowercase first letter and without the error number. For example,
-/// `Connection refused (os error 111)` becomes `connection refused`.
-fn go_style_os_error(error: &str) -> String {
-    let text = error.split(" (os error").next().unwrap_or_default();
-    let mut letters = text.chars();
-    letters
-        .next()
-        .map_or(String::new(), |first| first.to_lowercase().chain(letters).collect())
 }

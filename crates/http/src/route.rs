@@ -15,16 +15,18 @@ use std::time::Instant;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{
-    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, ALLOW, AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN,
-    REFERER,
+    ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, REFERER,
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use net::BoxFuture;
 use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
-use crate::endpoint::{READYZ_PATH, ROUTES, dry_run};
-use crate::libsql::socket;
+use crate::endpoint::{
+    ApiRoute, PathMatch, READYZ_PATH, changes, cluster, console, debug, dry_run, metrics, sql, status, transaction,
+    transfer,
+};
+use crate::libsql::{self, socket};
 use crate::request::{ApiRequest, Params, RequestBody};
 use crate::response::{self, ApiResponse};
 use crate::{ApiOptions, ApiState};
@@ -36,69 +38,21 @@ mod tests {
     mod site;
 }
 
-/// The method list of a route that accepts every method.
-pub const ANY_METHOD: &[Method] = &[];
-
-/// A function that handles a request.
-pub type RouteHandler = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, ApiResponse>;
-
-/// A path, with its allowed methods, its required permission and its handler.
-pub struct ApiRoute {
-    path: &'static str,
-    path_match: PathMatch,
-    methods: &'static [Method],
-    permission: Permission,
-    empty_content_type: EmptyContentType,
-    handler: RouteHandler,
-}
-
-/// How a request's path is matched against a route's path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PathMatch {
-    /// The paths are equal.
-    Exactly,
-    /// The request's path starts with the route's path.
-    Prefix,
-}
-
-/// The content type that a route sets on an empty 401 response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum EmptyContentType {
-    Json,
-    Nothing,
-}
-
-/// Creates a route whose empty 401 response has the JSON content type.
-pub const fn json_route(
-    path: &'static str,
-    path_match: PathMatch,
-    methods: &'static [Method],
-    permission: Permission,
-    handler: RouteHandler,
-) -> ApiRoute {
-    ApiRoute {
-        path,
-        path_match,
-        methods,
-        permission,
-        empty_content_type: EmptyContentType::Json,
-        handler,
-    }
-}
-
-/// Creates a route whose empty 401 response has no content type.
-pub const fn plain_route(
-    path: &'static str,
-    path_match: PathMatch,
-    methods: &'static [Method],
-    permission: Permission,
-    handler: RouteHandler,
-) -> ApiRoute {
-    ApiRoute {
-        empty_content_type: EmptyContentType::Nothing,
-        ..json_route(path, path_match, methods, permission, handler)
-    }
-}
+/// All route tables. The first matching route wins, so an exact route must come before any prefix route that also
+/// matches its path.
+static ROUTES: &[&[ApiRoute]] = &[
+    transaction::ROUTES,
+    sql::ROUTES,
+    libsql::ROOT_ROUTES,
+    changes::ROUTES,
+    console::ROUTES,
+    transfer::ROUTES,
+    cluster::ROUTES,
+    status::ROUTES,
+    metrics::ROUTES,
+    debug::ROUTES,
+    libsql::ROUTES,
+];
 
 impl ApiRoute {
     /// Returns the first route for `path` that accepts `method`. If no route accepts the method, returns the first
@@ -120,29 +74,6 @@ impl ApiRoute {
         match dry_run::is_requested(&request.params) {
             true => Box::pin(dry_run::handle(request, self.path)),
             false => (self.handler)(request),
-        }
-    }
-
-    fn rejects_method(&self, method: &Method) -> bool {
-        !self.methods.is_empty() && !self.methods.contains(method)
-    }
-
-    /// Builds a 405 response that lists the allowed methods.
-    fn method_not_allowed_response(&self, method: &Method) -> ApiResponse {
-        let names: Vec<&str> = self.methods.iter().map(Method::as_str).collect();
-        let text = format!("{method} is not allowed for {}: use {}", self.path, names.join(" or "));
-        let mut response = ApiResponse::failure(StatusCode::METHOD_NOT_ALLOWED, text);
-        if let Ok(allow) = HeaderValue::from_str(&names.join(", ")) {
-            response.headers.get_or_insert_default().insert(ALLOW, allow);
-        }
-        response
-    }
-
-    fn empty_response(&self, status: StatusCode) -> ApiResponse {
-        let response = ApiResponse::empty(status);
-        match self.empty_content_type {
-            EmptyContentType::Json => response.with_json_content_type(),
-            EmptyContentType::Nothing => response,
         }
     }
 }

@@ -32,10 +32,13 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::connection_limits::{BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream};
-use crate::endpoint::debug::MetricsHistory;
+use crate::ApiState;
+use crate::connection_limits::{
+    BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream, raw_unavailable_response,
+};
+use crate::request;
 use crate::response::{self, ApiResponse, Payload, TEXT_CONTENT_TYPE};
-use crate::{ApiState, request, route};
+use crate::route;
 
 #[cfg(test)]
 mod tests;
@@ -45,9 +48,6 @@ const HEAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Delay after a failed `accept`, e.g. when the process has run out of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// The ALPN protocols advertised in the TLS handshake, in order of preference.
-pub const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
 
 static X_RQLITE_VERSION: HeaderName = HeaderName::from_static("x-rqlite-version");
 
@@ -123,7 +123,7 @@ impl HttpListener {
 
     async fn accept_connections(self, state: Arc<ApiState>, mut stop: ShutdownSignal) {
         let mut connections = JoinSet::new();
-        let mut sampling = pin!(MetricsHistory::sample_periodically(Arc::clone(&state)));
+        let mut sampling = pin!(Arc::clone(&state.history).sample_periodically(state.service.clone()));
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
         let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
         loop {
@@ -165,15 +165,6 @@ impl HttpListener {
         drop(self.socket);
         while connections.join_next().await.is_some() {}
     }
-}
-
-/// Builds a raw 503 response for a connection that is closed before its request has been read.
-pub(crate) fn raw_unavailable_response(text: &str) -> String {
-    format!(
-        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT_CONTENT_TYPE}\r\nContent-Length: {}\r\n\
-         Connection: close\r\n\r\n{text}",
-        text.len()
-    )
 }
 
 /// Returns `-http-stall-timeout`, which is how long a client may stall while it sends a request.

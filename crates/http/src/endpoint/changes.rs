@@ -21,13 +21,13 @@ use service::{
 use tokio::time::Instant;
 
 use crate::ApiState;
-use crate::endpoint::{GET, GET_POST, sql};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, GET_POST, json_route, sql};
+use crate::failure;
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
-use crate::live::Subscription;
+use crate::live::{MessageSource, Subscription};
 use crate::request::ApiRequest;
-use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route};
+use crate::response::ApiResponse;
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -79,7 +79,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     let reader = match request.service().open_change_reader(&request.caller, after).await {
         Ok(reader) => reader,
         Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
-        Err(error) => return response::operation_error(request, "", &error),
+        Err(error) => return failure::operation_error(request, "", &error),
     };
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_owned());
@@ -101,10 +101,18 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     let key = request.params.text("key").unwrap_or_default().into_owned();
-    match Subscription::subscribe(&request.state, &request.caller, read, &key).await {
+    match Subscription::subscribe(
+        request.service(),
+        &request.state.live_queries,
+        &request.caller,
+        read,
+        &key,
+    )
+    .await
+    {
         Ok(subscription) => make_streaming_response(request, subscription),
         Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 
@@ -129,24 +137,6 @@ fn make_reconnect_response() -> ApiResponse {
         payload: format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes().into(),
         ..ApiResponse::empty(StatusCode::OK)
     }
-}
-
-/// A source of messages for one client.
-pub(crate) trait MessageSource: Send + 'static {
-    /// Waits for the next messages. This method is cancel safe.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error message, which is sent to the client before the stream ends.
-    fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
-
-    /// Returns the log index from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<u64>;
-
-    /// Restricts future messages to what `identity` may read.
-    ///
-    /// Returns false if the source cannot apply the restriction, in which case the stream must end.
-    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
 }
 
 struct ChangeSource {

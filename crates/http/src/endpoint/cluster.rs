@@ -20,12 +20,12 @@ use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
 use service::route::PeerError;
 use service::{Error, FailureKind, Permission, Service};
 
-use crate::endpoint::{GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, sql};
+use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::{self, ApiRoute, GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route};
+use crate::failure;
 use crate::json::writer::{self, JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::{Exactly, Prefix};
-use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests;
@@ -207,13 +207,15 @@ async fn handle_step_down(request: &mut ApiRequest) -> ApiResponse {
     let wait = request.params.has_flag("wait");
     let operation = Operation::StepDown(StepDownRequest { name, wait });
     match request.service().run_on_leader(&request.caller, operation).await {
-        Ok(served) => sql::with_served_by(request, ApiResponse::empty(StatusCode::OK), served.served_by.as_deref()),
+        Ok(served) => {
+            endpoint::with_served_by(request, ApiResponse::empty(StatusCode::OK), served.served_by.as_deref())
+        }
         Err(error) if error.kind() == FailureKind::NotOpen => {
             ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "stepdown: store not open")
         }
         // Without a leader, there is no leadership to transfer.
         Err(error) if error.kind() == FailureKind::NoLeader && !wait => ApiResponse::empty(StatusCode::OK),
-        Err(error) => response::operation_error(request, "stepdown: ", &error),
+        Err(error) => failure::operation_error(request, "stepdown: ", &error),
     }
 }
 
@@ -252,9 +254,9 @@ async fn handle_remove(request: &mut ApiRequest) -> ApiResponse {
             let response = unknown.map_or(ApiResponse::empty(StatusCode::OK), |text| {
                 ApiResponse::text(StatusCode::OK, text)
             });
-            sql::with_served_by(request, response, served.served_by.as_deref())
+            endpoint::with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -406,7 +408,7 @@ async fn handle_snapshot(request: &mut ApiRequest) -> ApiResponse {
     match request.service().take_snapshot(request.params.trailing_logs()).await {
         Ok(true) => ApiResponse::empty(StatusCode::OK),
         Ok(false) => ApiResponse::empty(StatusCode::NO_CONTENT),
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -415,7 +417,7 @@ async fn handle_reap(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.user_reaps);
     match request.service().check_open() {
         Ok(()) => ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec()),
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -423,7 +425,7 @@ async fn handle_reap(request: &mut ApiRequest) -> ApiResponse {
 async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
     let content = match request.service().compute_content_hash().await {
         Ok(content) => content,
-        Err(error) => return response::operation_error(request, "", &error),
+        Err(error) => return failure::operation_error(request, "", &error),
     };
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
@@ -457,7 +459,7 @@ async fn respond_from_leader(
             let served_by = served.served_by.as_deref().unwrap_or(&request.state.options.advertised);
             json_response(&render(served.response)).with_served_by(served_by)
         }
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -471,7 +473,7 @@ fn json_response(value: &Value) -> ApiResponse {
 async fn handle_resync(request: &mut ApiRequest) -> ApiResponse {
     match request.service().resync(&request.caller) {
         Ok(()) => json_response(&json!({ "message": RESYNC_NOTICE })),
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -552,7 +554,7 @@ async fn handle_settings(request: &mut ApiRequest) -> ApiResponse {
             "auto_backups": !settings.auto_backups_off,
             "changes": settings.captures_changes,
         })),
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 

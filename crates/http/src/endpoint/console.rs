@@ -13,10 +13,10 @@ use hyper::{Method, StatusCode};
 use service::Permission::{Public, Ui};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::{ANY_METHOD, ApiRoute, plain_route};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::{Exactly, Prefix};
-use crate::route::{ANY_METHOD, ApiRoute, plain_route};
 
 #[cfg(test)]
 mod tests;

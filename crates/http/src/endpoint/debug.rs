@@ -4,29 +4,19 @@
 //! `/debug/vars` includes every map and key that rqlite tools expect. Counters that have no equivalent in Quorlite are
 //! always zero.
 
-use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use hyper::StatusCode;
-use serde::Serialize;
 use serde_json::{Map, Value, json};
-use service::node::{BUCKET_BOUNDS_US, Role};
-use service::{Error, Permission, Service};
-use tokio::time::MissedTickBehavior;
+use service::{Permission, Service};
 
 use crate::ApiState;
-use crate::endpoint::{GET, metrics};
+use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::{ANY_METHOD, ApiRoute, GET, json_route, plain_route};
+use crate::history;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::{Exactly, Prefix};
-use crate::route::{ANY_METHOD, ApiRoute, json_route, plain_route};
-
-#[cfg(test)]
-mod tests;
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -216,7 +206,7 @@ fn to_expvar_map(counters: impl IntoIterator<Item = (&'static str, u64)>) -> Map
 /// Approximates Go's `memstats` variable from this process's resident and virtual memory sizes, in bytes. `NumGC` is
 /// always 0.
 fn collect_memstats() -> Value {
-    let memory = metrics::read_memory_usage();
+    let memory = history::read_memory_usage();
     json!({
         "Alloc": memory.resident,
         "HeapAlloc": memory.resident,
@@ -227,97 +217,9 @@ fn collect_memstats() -> Value {
     })
 }
 
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(3);
-
-/// Number of samples to retain, which covers 15 minutes. At about 300 bytes each, they use less than 100 kB.
-const SAMPLES_MAX: usize = 300;
-
-/// A node's metrics at one point in time. The fields are named after the corresponding metrics in `/metrics`, without
-/// the `quorlite_` prefix.
-#[derive(Clone, Debug, Serialize)]
-struct MetricsSample {
-    raft_is_leader: bool,
-    raft_committed_index: u64,
-    raft_applied_index: u64,
-    applied_entries_total: u64,
-    reads_total: u64,
-    log_bytes: u64,
-    database_bytes: u64,
-    resident_memory_bytes: u64,
-    /// Histogram of write durations, with the bounds in [`BUCKET_BOUNDS_US`]. The last bucket counts the writes above
-    /// the highest bound.
-    execute_duration_buckets: Vec<u64>,
-    /// The node ID of each follower, and the number of log entries by which that follower lags behind the leader.
-    follower_lag_entries: Vec<(String, u64)>,
-}
-
-/// The most recent metric samples, oldest first.
-#[derive(Debug, Default)]
-pub struct MetricsHistory(Mutex<VecDeque<MetricsSample>>);
-
-impl MetricsHistory {
-    /// Records a sample, unless the store is not open. This function may block, because it reads file sizes from disk.
-    pub fn record_sample(state: &ApiState) {
-        let Ok(sample) = MetricsSample::collect(state) else {
-            return;
-        };
-        let mut samples = state.history.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if samples.len() == SAMPLES_MAX {
-            samples.pop_front();
-        }
-        samples.push_back(sample);
-    }
-
-    /// Records a sample every [`SAMPLE_INTERVAL`] until the returned future is dropped.
-    pub async fn sample_periodically(state: Arc<ApiState>) -> Infallible {
-        let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        loop {
-            ticks.tick().await;
-            let state = Arc::clone(&state);
-            tokio::task::spawn_blocking(move || Self::record_sample(&state))
-                .await
-                .ok();
-        }
-    }
-}
-
-impl MetricsSample {
-    fn collect(state: &ApiState) -> Result<Self, Error> {
-        let service = &state.service;
-        let (status, metrics) = (service.status()?, service.store_metrics()?);
-        let bytes = |suffix: &str| {
-            let mut path = status.database.clone().into_os_string();
-            path.push(suffix);
-            std::fs::metadata(path).map_or(0, |file| file.len())
-        };
-        let lag = |matched: &u64| status.last_log.0.saturating_sub(*matched);
-        let [execute, ..] = &service.metrics().durations;
-        Ok(Self {
-            raft_is_leader: status.role == Role::Leader,
-            raft_committed_index: status.committed,
-            raft_applied_index: status.applied.0,
-            applied_entries_total: metrics.applied_entries.load(Ordering::Relaxed),
-            reads_total: metrics.reads.iter().map(|reads| reads.load(Ordering::Relaxed)).sum(),
-            log_bytes: status.log_bytes,
-            database_bytes: bytes("") + bytes("-wal"),
-            resident_memory_bytes: metrics::read_memory_usage().resident,
-            execute_duration_buckets: execute.snapshot().counts.to_vec(),
-            follower_lag_entries: status
-                .matched
-                .iter()
-                .map(|(name, matched)| (name.clone(), lag(matched)))
-                .collect(),
-        })
-    }
-}
-
 /// Returns the samples from the last 15 minutes.
 async fn handle_history(request: &mut ApiRequest) -> ApiResponse {
-    let samples = request.state.history.0.lock().unwrap_or_else(PoisonError::into_inner);
-    let tree = json!({"step_s": SAMPLE_INTERVAL.as_secs(), "bounds_us": BUCKET_BOUNDS_US, "samples": *samples});
-    drop(samples);
-    ApiResponse::json_value(&tree, request.params.has_flag("pretty"))
+    ApiResponse::json_value(&request.state.history.to_json(), request.params.has_flag("pretty"))
 }
 
 const MIT_LICENSE: &str = include_str!("../../../../LICENSE-MIT");

@@ -9,8 +9,9 @@ use service::session::SessionState;
 
 use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};
 use crate::endpoint::transaction;
+use crate::failure;
 use crate::request::{ApiRequest, Params};
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 
 /// Returns whether the query string requests a dry run.
 pub fn is_requested(params: &Params) -> bool {
@@ -46,6 +47,6 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> ApiResponse {
     };
     match request.service().dry_run(&request.caller, kind, sql).await {
         Ok(reply) => make_write_response(request.params.style(), &reply, request.caller.started_at, Vec::new()),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }

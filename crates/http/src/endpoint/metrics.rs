@@ -16,11 +16,11 @@ use service::node::{
 use service::{Error, Permission, Service, VERSION};
 
 use crate::ApiState;
-use crate::endpoint::GET;
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, plain_route};
+use crate::history::read_memory_usage;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, plain_route};
 
 #[cfg(test)]
 mod tests;
@@ -548,30 +548,6 @@ impl Display for Labels<'_> {
             write!(f, "{}{name}=\"{value}\"", if position == 0 { '{' } else { ',' })?;
         }
         f.write_str(if self.0.is_empty() { "" } else { "}" })
-    }
-}
-
-/// The process's memory usage in bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MemoryUsage {
-    /// The resident set size.
-    pub resident: u64,
-    /// The size of the virtual address space.
-    pub virtual_size: u64,
-}
-
-/// Reads this process's memory usage from `/proc`. Unavailable values are 0.
-pub fn read_memory_usage() -> MemoryUsage {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    // The lines look like `VmRSS:    11876 kB`.
-    let bytes = |name: &str| {
-        let value = status.lines().find_map(|line| line.strip_prefix(name))?;
-        let kilobytes: u64 = value.split_whitespace().next()?.parse().ok()?;
-        Some(kilobytes * 1024)
-    };
-    MemoryUsage {
-        resident: bytes("VmRSS:").unwrap_or(0),
-        virtual_size: bytes("VmSize:").unwrap_or(0),
     }
 }
 

@@ -23,7 +23,9 @@ use service::{
 use sql::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::endpoint::{GET_POST, POST, transaction};
+use crate::endpoint::PathMatch::Prefix;
+use crate::endpoint::{ApiRoute, GET_POST, POST, json_route, transaction, with_served_by};
+use crate::failure;
 use crate::json::reader::{self, ParseError};
 use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
@@ -31,8 +33,6 @@ use crate::json::results::{
 use crate::json::writer::{self, JsonWriter, Pretty};
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Prefix;
-use crate::route::{ApiRoute, json_route};
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -242,20 +242,11 @@ pub fn make_write_response(
     response
 }
 
-/// Adds the address of the node that executed the request to a successful response. `leader` is the leader's address if
-/// the request was forwarded, or `None` if this node executed it.
-pub fn with_served_by(request: &ApiRequest, response: ApiResponse, leader: Option<&str>) -> ApiResponse {
-    if response.status != StatusCode::OK {
-        return response;
-    }
-    response.with_served_by(leader.unwrap_or(&request.state.options.advertised))
-}
-
 fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     if matches!(error.kind(), FailureKind::NoLeader | FailureKind::NoRedirect) {
         increment(&request.service().counters().requests.leader_not_found);
     }
-    response::sql_error(request, error)
+    failure::sql_error(request, error)
 }
 
 /// If the request does nothing but change [`Setting`]s, returns an optional warning for each statement that the setting
@@ -364,7 +355,7 @@ fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
 /// Builds the response to a request without statements.
 fn empty_request_response(request: &ApiRequest) -> ApiResponse {
     if let Err(error) = request.service().check_open() {
-        return response::sql_error(request, &error);
+        return failure::sql_error(request, &error);
     }
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
@@ -458,7 +449,7 @@ fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Sta
     };
     service::sql::check_pragmas(&statements)
         .and_then(|()| service::sql::check_no_row_conditions(&statements, "queued writes share a transaction"))
-        .map_err(|error| Box::new(response::sql_error(request, &error)))?;
+        .map_err(|error| Box::new(failure::sql_error(request, &error)))?;
     Ok(statements)
 }
 
@@ -514,7 +505,7 @@ async fn handle_syntax_check(request: &mut ApiRequest) -> ApiResponse {
     };
     match request.service().check_syntax(statements).await {
         Ok((statements, syntaxes)) => syntax_check_response(request, &statements, &syntaxes),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 

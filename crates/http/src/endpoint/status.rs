@@ -16,15 +16,13 @@ use service::node::{
 };
 use service::{Error, Permission, Service, VERSION};
 
-use crate::ApiState;
-use crate::endpoint::GET;
+use crate::endpoint::PathMatch::Prefix;
 use crate::endpoint::metrics::free_disk_bytes;
+use crate::endpoint::{ApiRoute, GET, json_route};
 use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::Prefix;
-use crate::route::{ApiRoute, json_route};
-use crate::server::ALPN_PROTOCOLS;
+use crate::{ALPN_PROTOCOLS, ApiState};
 
 #[cfg(test)]
 mod tests;

@@ -20,12 +20,12 @@ use service::session::SessionState;
 use service::transaction::{BeginTransaction, SessionMode, TransactionToken};
 use service::{Error, FailureKind, Permission};
 
-use crate::endpoint::{POST, sql};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{self, ApiRoute, POST, json_route};
+use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
-use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route};
+use crate::response::ApiResponse;
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -81,9 +81,9 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
             json.key("transaction");
             json.string(served.response.token.unwrap_or_default().to_string());
             json.end_object();
-            sql::with_served_by(request, ApiResponse::json(json.out), served.served_by.as_deref())
+            endpoint::with_served_by(request, ApiResponse::json(json.out), served.served_by.as_deref())
         }
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 
@@ -101,9 +101,9 @@ async fn handle_commit(request: &mut ApiRequest) -> ApiResponse {
             json.end_object();
             let mut response = ApiResponse::json(json.out);
             response.index = served.response.index;
-            sql::with_served_by(request, response, served.served_by.as_deref())
+            endpoint::with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 
@@ -114,7 +114,7 @@ async fn handle_rollback(request: &mut ApiRequest) -> ApiResponse {
     };
     match request.service().rollback(&request.caller, token).await {
         Ok(_) => ApiResponse::json(Bytes::from_static(b"{}")),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 

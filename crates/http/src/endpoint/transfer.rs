@@ -20,12 +20,12 @@ use service::transfer::{ArchiveFilter, ArchivedEntrySummary, BackupSource};
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::endpoint::{GET, POST, sql, transaction};
+use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::{self, ApiRoute, GET, POST, json_route, plain_route, sql, transaction};
+use crate::failure;
 use crate::json::writer;
 use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
 use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::{Exactly, Prefix};
-use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests {
@@ -66,7 +66,7 @@ enum BackupParamError {
 async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.backups);
     if let Err(error) = request.service().check_open() {
-        return response::operation_error(request, "", &error);
+        return failure::operation_error(request, "", &error);
     }
     let options = match parse_backup_options(&request.params) {
         Ok(options) => options,
@@ -108,7 +108,7 @@ async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
         Err(error) if at.is_some() && error.kind() == FailureKind::Rejected => {
             ApiResponse::failure(StatusCode::BAD_REQUEST, error)
         }
-        Err(error) => response::operation_error(request, "", &error),
+        Err(error) => failure::operation_error(request, "", &error),
     }
 }
 
@@ -128,7 +128,7 @@ async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
         Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
             return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
         }
-        Ok(Err(error)) => return response::operation_error(request, "", &error),
+        Ok(Err(error)) => return failure::operation_error(request, "", &error),
         Err(_) => {
             let text = "timed out reading the log archive; narrow the range with the since and at parameters, or increase \
                  the timeout parameter";
@@ -222,7 +222,7 @@ async fn load_from_body(
     chunks: &mut ChunkReader,
     pragmas: &str,
 ) -> Result<ApiResponse, Box<ApiResponse>> {
-    let to_response = |error| Box::new(response::operation_error(request, "", &error));
+    let to_response = |error| Box::new(failure::operation_error(request, "", &error));
     let mut load = request
         .service()
         .begin_load(&request.caller)
@@ -325,7 +325,7 @@ async fn append_chunks(
         }
         hasher.update(&chunk);
         let appended = load.append_chunk(chunk).await;
-        appended.map_err(|error| Box::new(response::operation_error(request, "", &error)))?;
+        appended.map_err(|error| Box::new(failure::operation_error(request, "", &error)))?;
         next = chunks.next().await?;
     }
     if form == LoadFormat::Sql && !utf8.is_complete() {
@@ -344,7 +344,7 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
         Some(_) | None => {
             let results =
                 sql::make_write_response(request.params.style(), reply, request.caller.started_at, Vec::new());
-            sql::with_served_by(request, results, leader)
+            endpoint::with_served_by(request, results, leader)
         }
     }
 }
@@ -353,12 +353,12 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
 fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_leader() => {
-            response::operation_error(request, "", error)
+            failure::operation_error(request, "", error)
         }
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
-            response::operation_error(request, REMOTE_ERROR_PREFIX, error)
+            failure::operation_error(request, REMOTE_ERROR_PREFIX, error)
         }
-        LoadFormat::Sql | LoadFormat::Cancel => response::sql_error(request, error),
+        LoadFormat::Sql | LoadFormat::Cancel => failure::sql_error(request, error),
     }
 }
 

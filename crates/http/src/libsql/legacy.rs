@@ -23,7 +23,7 @@ use crate::libsql::message::{
 };
 use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::{HranaStream, StreamState};
-use crate::libsql::{
+use crate::libsql::transport::{
     JSON_CONTENT_TYPE, error_response, ok_response, protocol_error_response, read_keyed_body, stopped_response,
 };
 use crate::request::ApiRequest;

@@ -15,27 +15,28 @@ mod results;
 pub mod socket;
 mod statement;
 mod stream;
+mod transport;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use command::request::KeyOrigin;
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
-use hyper::{Method, StatusCode};
+use hyper::StatusCode;
 use service::session::KeyedRequest;
-use service::{Caller, Error, MemoryReservation, Permission, ResponseBody, WriteOutcome};
+use service::{Caller, MemoryReservation, Permission, ResponseBody};
 use tokio::sync::mpsc;
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::ApiState;
-use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
+use crate::libsql::message::{BatchStep, CursorBody, PipelineBody, StreamRequest};
 use crate::libsql::results::{HranaError, ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
-use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
+use crate::libsql::transport::{
+    JSON_CONTENT_TYPE, ok_response, protocol_error_response, read_keyed_body, stopped_response,
+};
+use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests;
@@ -59,12 +60,6 @@ pub const ROOT_ROUTES: &[ApiRoute] = &[json_route("/", Exactly, POST, Permission
     Box::pin(legacy::handle_statements(request))
 })];
 
-const GET: &[Method] = &[Method::GET];
-const POST: &[Method] = &[Method::POST];
-
-/// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
-const JSON_CONTENT_TYPE: &str = "application/json";
-
 /// The content type of a cursor response, which has one JSON object per line.
 const CURSOR_CONTENT_TYPE: &str = "text/plain";
 
@@ -74,17 +69,6 @@ fn version_probe_response(version: &str) -> ApiResponse {
         StatusCode::OK,
         format!("this server supports Hrana over HTTP version {version}\n"),
     )
-}
-
-/// Reads the body of a request, and starts an attempt of the request if it has an idempotency key.
-async fn read_keyed_body(request: &mut ApiRequest) -> Result<(Bytes, Option<Box<KeyedRequest>>), Box<ApiResponse>> {
-    let body = request.read_body().await.map_err(Box::new)?;
-    let key = parse_idempotency_key(&request.headers, || xxh3_64(&body))?;
-    let keyed = match key.and_then(|key| key.origin) {
-        Some(KeyOrigin::Client(key)) => Some(start_keyed_request(&request.headers, key)),
-        _ => None,
-    };
-    Ok((body, keyed))
 }
 
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
@@ -211,41 +195,5 @@ async fn stream_cursor_response(
     ApiResponse {
         payload: ResponseBody::Stream(Box::pin(iter(first).chain(rest))).into(),
         ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
-    }
-}
-
-fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
-    ApiResponse {
-        content_type,
-        payload: body.into(),
-        ..ApiResponse::empty(StatusCode::OK)
-    }
-}
-
-/// Returns the response for a protocol violation.
-fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse {
-    error_response(
-        StatusCode::BAD_REQUEST,
-        &HranaError::new("HRANA_PROTO_ERROR", error.to_string()),
-    )
-}
-
-/// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 and 503 mean
-/// that resending the request continues it, and 503 also means that this attempt had no effect.
-fn stopped_response(error: Error) -> ApiResponse {
-    match error.outcome() {
-        WriteOutcome::NotAppended => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into()),
-        WriteOutcome::Unknown => error_response(StatusCode::BAD_GATEWAY, &error.into()),
-        WriteOutcome::Rejected => error_response(StatusCode::UNPROCESSABLE_ENTITY, &error.into()),
-    }
-}
-
-/// Returns the response for a request that failed as a whole. The message appears in both `error` and `message`,
-/// because different clients read different fields.
-fn error_response(status: StatusCode, error: &HranaError) -> ApiResponse {
-    let body = serde_json::json!({ "error": error.message, "message": error.message, "code": error.code });
-    ApiResponse {
-        status,
-        ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
     }
 }

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use service::{Permission, Permissions, VERSION};
 
-use crate::endpoint::ROUTES;
-use crate::route::{ApiRoute, dispatch};
+use crate::endpoint::ApiRoute;
+use crate::route::{ROUTES, dispatch};
 use crate::tests::TestServer;
 
 const OK: u16 = 200;

@@ -5,8 +5,9 @@ use std::time::Duration;
 use hyper::{HeaderMap, Method, Uri};
 use service::{Caller, Error, FailureKind};
 
-use super::{ApiResponse, operation_error, sql_error};
+use super::{operation_error, sql_error};
 use crate::request::{ApiRequest, Params};
+use crate::response::ApiResponse;
 use crate::tests::TestServer;
 
 fn make_request(target: &'static str) -> ApiRequest {
