@@ -1,14 +1,10 @@
-//! Integrity checks: a read-only inspection of a stopped node's files, and a wrapper around SQLite's integrity check.
+//! Inspects the files of a stopped node without modifying them.
 //!
 //! ```text
 //!  quorlited check ─┬─► inspect_dir        the current generation and leftover files
 //!                   ├─► inspect_wal        valid frames, compared with the WAL floor
-//!                   └─► inspect_database   the replica state, and ─┐
-//!  loads, received databases, verification ────────────────────────┴─► check_integrity
+//!                   └─► inspect_database   the replica state and the integrity check
 //! ```
-//!
-//! `PRAGMA integrity_check` also reports problems that are not corruption, such as a NULL in a column that was later
-//! declared NOT NULL. [`check_integrity`] filters those out.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -16,17 +12,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use rusqlite::{Connection, ErrorCode, OpenFlags};
+use rusqlite::{Connection, OpenFlags};
 
 use crate::disk::{self, FaultAction, FileFaults};
 use crate::error::{self, Error};
 use crate::ffi::{connection, vfs};
 use crate::generations::GenerationStore;
+use crate::integrity::{CheckDepth, STEPS_PER_PROGRESS_CALLBACK, check_integrity};
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, SystemTableStatus};
-use crate::transfer::load::{self, StoredLoad};
+use crate::transfer::staging::{self, StoredLoad};
 use crate::wal::{self, WalFrameReader};
-use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
 mod tests {
@@ -36,9 +32,6 @@ mod tests {
 
 /// Maximum number of problems that [`inspect_database`] collects. A longer list would not be more useful.
 const PROBLEMS_MAX: usize = 100;
-
-/// Number of VM steps, or pages, between two progress callbacks during a check.
-pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
 /// A listing of the `db` subdirectory of a node's data directory.
 #[derive(Clone, Debug, Default)]
@@ -129,7 +122,7 @@ pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
         let entry = entry.map_err(Error::io(what()))?;
         let (name, path) = (entry.file_name(), entry.path());
         let name = name.to_string_lossy();
-        if let Some(id) = load::parse_load_id(&name) {
+        if let Some(id) = staging::parse_load_id(&name) {
             let bytes = entry.metadata().map_err(Error::io(what()))?.len();
             report.loads.push(LoadFile { id, path, bytes });
         } else if name.starts_with(disk::SCRATCH_PREFIX) || name.ends_with(".new") {
@@ -301,7 +294,7 @@ fn read_stored_loads(connection: &Connection) -> Result<Vec<StoredLoad>, Error> 
     if table_count == 0 {
         return Ok(Vec::new());
     }
-    load::read_loads(connection)
+    staging::read_loads(connection)
 }
 
 /// Converts an error message from SQLite into an [`IntegrityProblem`]. If the message mentions a page number (counted
@@ -343,252 +336,4 @@ impl FileFaults for RejectWrites {
     fn on_delete(&self, _path: &Path) -> FaultAction {
         FaultAction::Fail
     }
-}
-
-/// Query for the quoted table names, which are needed to check one table at a time.
-const SELECT_QUOTED_TABLE_NAMES: &str =
-    "SELECT quote(name) FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
-
-const SELECT_QUOTED_INDEX_NAMES: &str =
-    "SELECT format('\"%w\"', name) FROM sqlite_schema WHERE type='index' AND rootpage>0 ORDER BY name";
-
-/// Query for the indexes that use the collation `?1`, with their tables.
-const SELECT_INDEXES_WITH_COLLATION: &str = "SELECT DISTINCT i.name, t.name FROM sqlite_schema AS t, pragma_index_list(t.name) AS i, \
-                         pragma_index_xinfo(i.name) AS c WHERE t.type='table' AND t.rootpage>0 AND c.coll=?1 COLLATE NOCASE";
-
-/// Prefix of SQLite's message for an index whose entry count differs from its table's row count.
-const WRONG_ENTRY_COUNT_PREFIX: &str = "wrong # of entries in index ";
-
-/// Lower bound for `N` in `PRAGMA integrity_check(N)`, the maximum number of problems that SQLite reports. With a lower
-/// value, a few harmless problems could reach the limit, and the check would have to run a second time.
-const PROBLEM_LIMIT_MIN: usize = 100;
-
-/// How thorough an integrity check is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CheckDepth {
-    /// Checks that every page is valid and its rows are readable (`PRAGMA quick_check`).
-    Pages,
-    /// Also checks that each index matches its table (`PRAGMA integrity_check`).
-    Indexes,
-}
-
-/// The messages from SQLite's integrity check, grouped by whether they indicate corruption.
-#[derive(Debug, Default)]
-pub(crate) struct IntegrityReport {
-    /// Messages that indicate corruption.
-    pub(crate) corruption: Vec<String>,
-    /// Messages about internally inconsistent virtual tables.
-    pub(crate) virtual_table_problems: Vec<String>,
-    /// The reason why part of the database could not be checked, or `None` if nothing was skipped.
-    pub(crate) skip_reason: Option<String>,
-    /// Number of reported problems that are not corruption.
-    ignored_count: usize,
-}
-
-/// Runs SQLite's integrity check and separates corruption from harmless problems. Stops after `corruption_max` reports
-/// of corruption.
-///
-/// An intact file can contain rows that its current schema would reject, such as NULL in a column that later became NOT
-/// NULL, or numbers in a column that became TEXT. SQLite reports these as problems. The file can also need a collation,
-/// tokenizer or function that only its original application provides, which makes the whole check fail.
-///
-/// ```text
-///  full check ─┬─ problems ──► page and index problems are corruption; value problems are not
-///              └─ fails ─────► check each table separately, and skip tables that cannot be checked
-/// ```
-///
-/// Two more kinds of problem are not corruption:
-/// * An index with an unknown collation cannot be searched, so SQLite reports its rows as missing. SQLite rejects all
-///   writes to such an index.
-/// * Users can make a full-text index inconsistent by writing to it. Statements on it then fail identically on every
-///   replica, and `INSERT INTO t(t) VALUES('rebuild')` repairs it.
-///
-/// # Errors
-///
-/// Fails on a disk error, an interrupt, or corruption that prevents the check from running.
-pub(crate) fn check_integrity(
-    connection: &Connection,
-    depth: CheckDepth,
-    corruption_max: usize,
-) -> rusqlite::Result<IntegrityReport> {
-    let (pragma, ignored_suffixes) = match depth {
-        CheckDepth::Indexes => ("integrity_check", list_ignored_message_suffixes(connection)?),
-        CheckDepth::Pages => ("quick_check", Vec::new()),
-    };
-    let check = IntegrityCheck {
-        connection,
-        pragma,
-        ignored_suffixes,
-        corruption_max,
-    };
-    let error = match check.check_whole_database() {
-        Err(error) if is_unsupported(&error) => error,
-        report => return report,
-    };
-    // The whole-database check fails if even one table needs an unavailable feature, such as a custom tokenizer. Fall
-    // back to checking the tables one by one, and skip such tables.
-    let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
-    let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
-    let mut report = IntegrityReport {
-        skip_reason: Some(error::sqlite_message(&error)),
-        ..IntegrityReport::default()
-    };
-    for table in tables {
-        match check.run_pragma(&table) {
-            Err(error) if is_unsupported(&error) => {}
-            result => report.corruption.extend(result?.corruption),
-        }
-    }
-    report.corruption.truncate(corruption_max);
-    Ok(report)
-}
-
-/// Returns the suffixes that identify integrity check messages about an index with an unknown collation. SQLite cannot
-/// search such an index, so these messages do not indicate corruption.
-fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Vec<String>> {
-    // Preparing the check resolves every collation, which registers a placeholder for each unknown collation. An error
-    // can be ignored here, because the check itself will then fail too.
-    drop(connection.prepare("PRAGMA integrity_check"));
-    let mut suffixes = Vec::new();
-    for collation in connection::placeholder_collations(connection)? {
-        let mut statement = connection.prepare(SELECT_INDEXES_WITH_COLLATION)?;
-        let mut rows = statement.query([collation])?;
-        while let Some(row) = rows.next()? {
-            let (index, table): (String, String) = (row.get(0)?, row.get(1)?);
-            suffixes.push(format!(" index {index}"));
-            suffixes.push(format!("row not in PRIMARY KEY order for {table}"));
-        }
-    }
-    Ok(suffixes)
-}
-
-/// Returns whether `error` is the generic `SQLITE_ERROR`, which SQLite returns when a collation, tokenizer, module or
-/// function is unavailable. Such an error does not mean that the file is corrupt.
-fn is_unsupported(error: &rusqlite::Error) -> bool {
-    error.sqlite_error_code() == Some(ErrorCode::Unknown)
-}
-
-/// The parameters of one integrity check.
-struct IntegrityCheck<'c> {
-    connection: &'c Connection,
-    pragma: &'static str,
-    /// Messages that end with one of these suffixes concern an index with an unknown collation. See
-    /// [`list_ignored_message_suffixes`].
-    ignored_suffixes: Vec<String>,
-    corruption_max: usize,
-}
-
-impl IntegrityCheck<'_> {
-    /// Checks the whole database.
-    fn check_whole_database(&self) -> rusqlite::Result<IntegrityReport> {
-        let limit = self.corruption_max.max(PROBLEM_LIMIT_MIN);
-        let report = self.run_pragma(&limit.to_string())?;
-        if report.ignored_count == 0 || report.corruption.len() + report.ignored_count < limit {
-            return Ok(report);
-        }
-        // SQLite stopped at its problem limit, and some of the reported problems were harmless. SQLite reports page
-        // problems first, but it may have stopped before finding index problems, so run the check again without a
-        // limit.
-        self.run_pragma(&i32::MAX.to_string())
-    }
-
-    /// Runs the PRAGMA with `argument`, which is a table name or a problem limit.
-    fn run_pragma(&self, argument: &str) -> rusqlite::Result<IntegrityReport> {
-        let mut statement = self
-            .connection
-            .prepare(&format!("PRAGMA {}({argument})", self.pragma))?;
-        let mut rows = statement.query([])?;
-        let mut report = IntegrityReport::default();
-        while report.corruption.len() < self.corruption_max
-            && let Some(row) = rows.next()?
-        {
-            let problem: String = row.get(0)?;
-            if is_value_problem(&problem) || self.is_collation_problem(&problem) {
-                report.ignored_count += 1;
-            } else if is_virtual_table_problem(&problem) {
-                report.ignored_count += 1;
-                report.virtual_table_problems.push(problem);
-            } else if problem != "ok" {
-                report.corruption.push(problem);
-            }
-        }
-        Ok(report)
-    }
-
-    /// Returns whether `problem` is a false report caused by searching an index with an unknown collation. A wrong
-    /// number of index entries does not depend on the collation, so that problem still counts as corruption.
-    fn is_collation_problem(&self, problem: &str) -> bool {
-        !problem.starts_with(WRONG_ENTRY_COUNT_PREFIX) && self.ignored_suffixes.iter().any(|end| problem.ends_with(end))
-    }
-}
-
-/// Returns whether a virtual table reported `problem` about its shadow tables.
-///
-/// Source: the messages in SQLite's `fts3.c`, `fts5_main.c` and `rtree.c`.
-fn is_virtual_table_problem(problem: &str) -> bool {
-    let prefixes = [
-        "fts5: corrupt",
-        "malformed inverted index for FTS",
-        "unable to validate the inverted index for FTS",
-        "In RTree ",
-    ];
-    prefixes.iter().any(|prefix| problem.starts_with(prefix))
-}
-
-/// Returns whether `problem` is about a value rather than about corruption. Either the value violates its column's
-/// current definition, or an older SQLite version rounded the value differently.
-///
-/// Source: the messages in SQLite's `pragma.c`.
-fn is_value_problem(problem: &str) -> bool {
-    let is_type_mismatch = problem.starts_with("non-") && problem.contains(" value in ");
-    let prefixes = [
-        "NULL value in ",
-        "NUMERIC value in ",
-        "TEXT value in ",
-        "CHECK constraint failed in ",
-    ];
-    is_type_mismatch
-        || prefixes.iter().any(|prefix| problem.starts_with(prefix))
-        || problem.contains(" stores an imprecise floating-point value ")
-}
-
-impl DatabaseWriter {
-    /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::CorruptDatabase`] if corruption remains, or [`Error::Sqlite`]. The database is then unchanged, and the
-    /// writer must not be used again.
-    pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
-        self.begin()?;
-        let rebuilt = self.without_authorizer(|connection| {
-            reindex_all(connection)?;
-            check_integrity(connection, CheckDepth::Indexes, 1)
-        });
-        let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
-        let failed = |message| Error::CorruptDatabase {
-            what: "rebuild the indexes".to_owned(),
-            message,
-        };
-        if let Some(problem) = report.corruption.into_iter().next() {
-            return Err(failed(problem));
-        }
-        self.commit()?.map_err(|error| failed(error.message))?;
-        self.make_durable().map(drop)
-    }
-}
-
-/// Rebuilds every index whose collation is available.
-fn reindex_all(connection: &Connection) -> rusqlite::Result<()> {
-    let mut indexes = connection.prepare(SELECT_QUOTED_INDEX_NAMES)?;
-    let indexes: Vec<String> = indexes.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
-    for index in indexes {
-        match connection.execute_batch(&format!("REINDEX main.{index}")) {
-            // The index needs a collation that only the application that created the database provides. Skip the index:
-            // SQLite rejects all writes to it, so Quorlite has never modified it.
-            Err(error) if is_unsupported(&error) => {}
-            rebuilt => rebuilt?,
-        }
-    }
-    Ok(())
 }

@@ -1,10 +1,12 @@
-//! Computes the timestamps of log entries, and lets tests run plain SQLite at a given time.
+//! Clocks: computes the timestamps of log entries, and lets tests run plain SQLite at a given time.
 //!
 //! SQLite gets `'now'` and `CURRENT_TIMESTAMP` from its VFS, so a test that compares a replica with plain SQLite has to
 //! inject the clock there. Rewriting `'now'` in the SQL would miss defaults, triggers and views, and would bypass
 //! SQLite's rules about which expressions are deterministic.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
 
 use rusqlite::{Connection, OpenFlags};
 
@@ -45,3 +47,6 @@ pub fn with_sqlite_clock<T>(clock_us: i64, work: impl FnOnce() -> T) -> T {
     let _clock = ClockGuard::bind(clock_us);
     work()
 }
+
+/// A monotonic clock, injected so that the simulator can replace it.
+pub type MonotonicClock = Arc<dyn Fn() -> Instant + Send + Sync>;

@@ -15,6 +15,7 @@
 //! Only one row is in memory at a time. Fields are length-prefixed, so different contents never encode to the same
 //! bytes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use command::Position;
@@ -22,15 +23,17 @@ use command::rows::CellRef;
 use rusqlite::{Connection, ffi};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::check::{self, CheckDepth, IntegrityReport};
+use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, to_sql_error};
 use crate::generations::Generation;
+use crate::identifier::quote_identifier;
+use crate::integrity::{self, CheckDepth, IntegrityReport};
 use crate::open::{self, DatabaseOptions};
+use crate::read::monitor::QueryCancelToken;
 use crate::read::pool::ReaderPool;
-use crate::read::reader::{self, MonotonicClock, QueryCancelToken};
-use crate::transfer::dump::quote_identifier;
-use crate::transfer::stream::{SnapshotGuard, SnapshotLimits};
+use crate::read::reader;
+use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 
 #[cfg(test)]
 mod tests;
@@ -148,6 +151,18 @@ pub fn content_hash(readers: &ReaderPool) -> Result<SnapshotHash, Error> {
     readers.pin_content(limits)?.hash(&mut |_| ())
 }
 
+impl ReaderPool {
+    /// Takes a snapshot of the current database on a dedicated connection, so that its content can be hashed.
+    pub fn pin_content(&self, snapshot_limits: SnapshotLimits) -> Result<ContentSnapshot, Error> {
+        ContentSnapshot::pin(
+            &self.generation(),
+            &self.database,
+            Arc::clone(&self.clock),
+            snapshot_limits,
+        )
+    }
+}
+
 impl ContentSnapshot {
     /// Opens a read transaction on the current state of the database. That state can be hashed later, on any thread,
     /// and is not affected by later writes.
@@ -221,7 +236,7 @@ impl ContentSnapshot {
         // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored
         // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
-        match check::check_integrity(connection, CheckDepth::Indexes, 1) {
+        match integrity::check_integrity(connection, CheckDepth::Indexes, 1) {
             Ok(IntegrityReport {
                 corruption,
                 skip_reason,

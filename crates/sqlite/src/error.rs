@@ -3,13 +3,11 @@
 //! These errors abort an operation on the local node. The failure of a client's SQL statement is not represented here.
 //! It is a regular result (`command::request::StatementResult`) that carries SQLite's code and message.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use rusqlite::ErrorCode;
-
-use crate::disk;
 
 /// Maximum number of table names in an error message.
 const TABLES_SHOWN_MAX: usize = 30;
@@ -182,7 +180,7 @@ impl Error {
             | Self::OutOfMemory(_)
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. } => true,
-            Self::Io { source, .. } => disk::is_resource_exhausted(source),
+            Self::Io { source, .. } => is_resource_exhausted(source),
             Self::NodeFailure { .. }
             | Self::Poisoned { .. }
             | Self::Sqlite { .. }
@@ -271,4 +269,14 @@ pub fn sqlite_message(error: &rusqlite::Error) -> String {
         rusqlite::Error::SqlInputError { msg, .. } => msg.clone(),
         other => other.to_string(),
     }
+}
+
+/// Returns whether `error` means that disk space, memory or file descriptors ran out.
+pub(crate) fn is_resource_exhausted(error: &io::Error) -> bool {
+    const EXHAUSTION_CODES: [i32; 5] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE];
+    let has_exhaustion_code = error
+        .raw_os_error()
+        .is_some_and(|code| EXHAUSTION_CODES.contains(&code));
+    // An injected disk-full error has no `errno`, so check the error kind as well.
+    has_exhaustion_code || error.kind() == ErrorKind::StorageFull
 }

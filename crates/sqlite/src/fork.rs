@@ -28,28 +28,30 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use command::request::{RequestKind, SessionCounters, Statement, StatementDescription, StatementResult};
+use command::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use command::rows::CellRef;
 use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
+use sql::Setting;
 
-use crate::disk::{self, LocalFailure};
+use crate::disk;
 use crate::error::Error;
+use crate::ffi::fork_snapshot::{ForkSnapshot, SELECT_PAGE};
 use crate::ffi::fork_vfs;
 use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
 use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
+use crate::interrupt::Interrupt;
 use crate::limits::{self, MemoryScope};
 use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
 use crate::system_tables;
 use crate::write::alter_column::AlterColumn;
-use crate::write::authorizer::{EnabledSettings, Setting};
-use crate::write::engine::{Engine, StatementFlags, WriterContext};
-use crate::write::interrupt::Interrupt;
-use crate::write::transaction::{self, TimedStatement, TransactionRun};
+use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::engine::Engine;
+use crate::write::transaction::{self, ForkStatementResult, TimedStatement, TransactionRun};
 use crate::write::writer;
 
 mod dry_run;
@@ -65,7 +67,6 @@ const SNAPSHOT_CACHE_PAGES: &str = "16";
 /// Query for the applied index and for the two values from which [`system_tables::content_id`] is computed.
 const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
 const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
-const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 /// Offset of the schema version in the first page.
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_database_header>
@@ -133,8 +134,7 @@ impl ForkPool {
         let mut connection = connection.map_err(limits::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.interrupt.clone();
-        let (snapshot, schema_version) =
-            ForkSnapshot::take(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
+        let (snapshot, schema_version) = take_snapshot(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
         let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
         begin_result.map_err(limits::busy_if_out_of_memory)?;
@@ -263,7 +263,7 @@ impl ForkConnection {
         let context = Arc::new(WriterContext::new(options));
         context.allows_savepoints.store(true, Ordering::Relaxed);
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
-        let (snapshot, _) = ForkSnapshot::take(reader, Interrupt::default())?;
+        let (snapshot, _) = take_snapshot(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
         writer::install_callbacks(&mut connection, options, &context)?;
@@ -336,46 +336,28 @@ fn open_snapshot_reader(path: &Path) -> Result<CachedConnection, Error> {
     Ok(CachedConnection::new(connection, 4))
 }
 
-/// A read transaction on the replicated database. Its pages serve as the database file of a fork.
-pub(crate) struct ForkSnapshot {
-    /// `None` after the fork has been dropped.
-    reader: Mutex<Option<CachedConnection>>,
-    is_aborted: AtomicBool,
-    /// Interrupts the statement that is running in the fork.
-    interrupt: Interrupt,
-    /// The applied index of the snapshot.
-    applied_index: u64,
-    /// See [`crate::ReplicaState::content_id`].
-    content_id: u64,
-    page_bytes: usize,
-    page_count: u64,
-}
-
-/// The error returned when a snapshot page cannot be read. Either the snapshot has been aborted or ended, or the read
-/// failed and a node failure was recorded.
-pub(crate) struct PageUnavailable;
-
-impl ForkSnapshot {
-    /// Begins a read transaction on `reader`. Returns the snapshot and its schema version.
-    fn take(reader: CachedConnection, interrupt: Interrupt) -> Result<(Self, [u8; 4]), Error> {
-        let convert_error = |error: SqlError| {
-            let source = rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message));
-            disk::take_exhaustion_error_or("take a snapshot", Error::sqlite("take a snapshot")(source))
-        };
+/// Begins a read transaction on `reader`. Returns the snapshot and its schema version.
+fn take_snapshot(reader: CachedConnection, interrupt: Interrupt) -> Result<(ForkSnapshot, [u8; 4]), Error> {
+    let convert_error = |error: SqlError| {
+        let source = rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message));
+        disk::take_exhaustion_error_or("take a snapshot", Error::sqlite("take a snapshot")(source))
+    };
+    reader
+        .run_control_statement(ControlStatement::Begin)
+        .map_err(convert_error)?;
+    let number = |sql: &str| {
+        let mut number = 0;
         reader
-            .run_control_statement(ControlStatement::Begin)
-            .map_err(convert_error)?;
-        let number = |sql: &str| {
-            let mut number = 0;
-            system_tables::for_each_row(&reader, sql, &[], |row| {
+            .for_each_row(sql, &[], |row| {
                 if let [CellRef::Integer(found)] = row {
                     number = *found as u64;
                 }
             })
             .map(|()| number)
-        };
-        let (mut applied, mut content_id) = (0, 0);
-        system_tables::for_each_row(&reader, SELECT_APPLIED_STATE, &[], |row| {
+    };
+    let (mut applied, mut content_id) = (0, 0);
+    reader
+        .for_each_row(SELECT_APPLIED_STATE, &[], |row| {
             if let [index, CellRef::Integer(effect), CellRef::Integer(clock_us)] = row {
                 // The index is NULL until the first entry is applied.
                 applied = if let CellRef::Integer(index) = index {
@@ -387,93 +369,26 @@ impl ForkSnapshot {
             }
         })
         .map_err(convert_error)?;
-        let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
-        let (mut page_bytes, mut schema_version) = (0, [0; 4]);
-        system_tables::for_each_row(&reader, SELECT_PAGE, &[CellRef::Integer(1)], |row| {
+    let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
+    let (mut page_bytes, mut schema_version) = (0, [0; 4]);
+    reader
+        .for_each_row(SELECT_PAGE, &[CellRef::Integer(1)], |row| {
             if let [CellRef::Blob(page)] = row {
                 page_bytes = page.len();
                 schema_version.copy_from_slice(&page[SCHEMA_VERSION_OFFSET..][..4]);
             }
         })
         .map_err(convert_error)?;
-        let snapshot = Self {
-            reader: Mutex::new(Some(reader)),
-            is_aborted: AtomicBool::new(false),
-            interrupt,
-            applied_index: applied,
-            content_id,
-            page_bytes,
-            page_count,
-        };
-        Ok((snapshot, schema_version))
-    }
-
-    /// Returns the size of the database file.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.page_count * self.page_bytes as u64
-    }
-
-    /// Reads from the database file at `offset` into `buffer`, and returns the number of bytes read.
-    pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, PageUnavailable> {
-        let reader = self.reader.lock();
-        let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) else {
-            return Err(PageUnavailable);
-        };
-        let mut filled = 0;
-        while filled < buffer.len() && offset + (filled as u64) < self.bytes() {
-            let at = offset + filled as u64;
-            let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
-            let mut copied = 0;
-            let read = system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
-                if let [CellRef::Blob(page)] = row {
-                    copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
-                    buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
-                }
-            });
-            let message = match read {
-                Ok(()) if copied > 0 => {
-                    filled += copied;
-                    continue;
-                }
-                Ok(()) => "the page is missing".to_owned(),
-                Err(error) => error.message,
-            };
-            disk::record_failure(LocalFailure {
-                operation: "read a snapshot page",
-                path: None,
-                message,
-                is_resource_exhausted: false,
-            });
-            return Err(PageUnavailable);
-        }
-        Ok(filled)
-    }
-
-    /// Returns whether [`Self::abort`] was called before [`Self::end`].
-    fn is_aborted(&self) -> bool {
-        self.is_aborted.load(Ordering::Acquire)
-    }
-
-    /// Ends the read transaction, and interrupts the fork's running statement.
-    fn abort(&self) {
-        // Keep the lock while interrupting. Otherwise this fork could be dropped in the meantime, and the interrupt
-        // could hit the next fork that uses the same connection.
-        let reader = self.reader.lock();
-        if let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) {
-            self.is_aborted.store(true, Ordering::Release);
-            if let Err(error) = reader.run_control_statement(ControlStatement::Commit) {
-                tracing::warn!(%error, "could not release the snapshot of an aborted transaction");
-            }
-            self.interrupt.request();
-        }
-    }
-
-    /// Ends the read transaction, and returns its connection for reuse. Returns `None` if the snapshot was aborted or
-    /// cannot be ended.
-    fn end(&self) -> Option<CachedConnection> {
-        let reader = self.reader.lock().take()?;
-        (!self.is_aborted() && reader.run_control_statement(ControlStatement::Commit).is_ok()).then_some(reader)
-    }
+    let snapshot = ForkSnapshot {
+        reader: Mutex::new(Some(reader)),
+        is_aborted: AtomicBool::new(false),
+        interrupt,
+        applied_index: applied,
+        content_id,
+        page_bytes,
+        page_count,
+    };
+    Ok((snapshot, schema_version))
 }
 
 /// A private, writable view of the database at one log index. Dropping it discards all changes.
@@ -633,26 +548,6 @@ impl ForkHandle {
     pub fn abort(&self) {
         self.snapshot.abort();
     }
-}
-
-/// The result of a statement in a fork, with the metadata needed to replay it at commit.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ForkStatementResult {
-    /// The result that the client receives.
-    pub result: StatementResult,
-    /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
-    /// and compares its own result with this hash.
-    pub digest: [u8; 16],
-    /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
-    /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
-    pub can_skip: bool,
-    /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
-    /// if the result may differ between nodes.
-    pub requires_unchanged: bool,
-    /// Whether the statement wrote or attempted to write.
-    pub has_written: bool,
-    /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
-    pub ended_transaction: bool,
 }
 
 /// The reason why a fork can no longer run statements.

@@ -1,20 +1,21 @@
 //! Quorlite's interface to SQLite: deterministic writes, streaming reads, and transfers of whole databases.
 //!
 //! ```text
-//!  write      applies log entries on the single write connection
-//!  read       streams rows from a pool of read connections
-//!  fork       private copy-on-write views for interactive transactions
-//!  transfer   snapshots, backups, dumps, loads
-//!     │
-//!     ▼
-//!  open, extensions, limits                options, functions and limits of every connection
-//!  opened_tables                           the tables in a statement's bytecode, for the authorizers
-//!  system_tables, check, content_hash      internal tables, integrity checks, divergence detection
-//!  generations, wal, disk                  database files, fsync, disk failures
-//!  ffi                                     the only module with `unsafe`
+//!  check                         inspects the files of a stopped node
+//!  transfer                      snapshots, backups, dumps, loads
+//!  fork                          private copy-on-write views for interactive transactions
+//!  content_hash                  divergence detection
+//!  write                         applies log entries on the single write connection
+//!  read                          streams rows from a pool of read connections
+//!  open, extensions              options and functions of every connection
+//!  system_tables, integrity      internal tables, integrity checks
+//!  values, opened_tables         a statement's parameters and rows, and the tables in its bytecode
+//!  ffi                           the only module with `unsafe`
+//!  callback_state, row_changes   the state that SQL functions and hooks update
+//!  generations, wal, disk        database files, fsync, disk failures
 //! ```
 //!
-//! This crate does not depend on consensus, networking or JSON.
+//! A module imports only modules that are below it in this list. This crate does not depend on consensus, networking or JSON.
 //!
 //! Invariants:
 //!
@@ -24,6 +25,7 @@
 //!   statement. Instead, the node stops, or pauses and retries if it has only run out of a resource such as disk space
 //!   (invariants D4 and D5).
 
+mod callback_state;
 pub mod check;
 pub mod clock;
 mod content_hash;
@@ -33,15 +35,22 @@ pub mod extensions;
 mod ffi;
 pub mod fork;
 mod generations;
+mod identifier;
+mod integrity;
+mod interrupt;
 pub mod limits;
+mod lru_cache;
 pub mod open;
 mod opened_tables;
 pub mod read;
+mod row_changes;
 pub mod system_tables;
 pub mod transfer;
-pub mod wal;
+pub mod values;
+mod wal;
 pub mod write;
 
+pub use crate::clock::MonotonicClock;
 pub use crate::content_hash::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, content_hash};
 pub use crate::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::error::Error;
@@ -50,23 +59,27 @@ pub use crate::ffi::connection::CheckpointProgress;
 pub use crate::ffi::mark_file_on_fatal_signal;
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
-pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool, ForkStatementResult};
+pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool};
 pub use crate::generations::{Generation, GenerationStore, PendingGeneration};
+pub use crate::interrupt::Interrupt;
 pub use crate::open::{DatabaseOptions, SqlLimits};
 pub use crate::read::authorizer::{ForbiddenStatement, SqlClass};
+pub use crate::read::monitor::QueryCancelToken;
 pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};
-pub use crate::read::reader::{MonotonicClock, QueryCancelToken, QueryOptions, Reader};
+pub use crate::read::reader::{QueryOptions, Reader};
+pub use crate::read::snapshot::SnapshotLimits;
+pub use crate::row_changes::EncodedGroup;
 pub use crate::system_tables::ReplicaState;
 pub use crate::transfer::dump::Dump;
 pub use crate::transfer::stream::{
-    DatabaseReceiver, DatabaseStream, JournalMode, PendingLoad, SnapshotLimits, StreamDigest, StreamSummary,
+    DatabaseReceiver, DatabaseStream, JournalMode, PendingLoad, StreamDigest, StreamSummary,
 };
-pub use crate::write::changes::EncodedGroup;
+pub use crate::values::{reply_bytes, result_bytes};
+pub use crate::write::checkpoint::Checkpointer;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
-pub use crate::write::interrupt::Interrupt;
+pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 pub use crate::write::script::ScriptOutcome;
-pub use crate::write::transaction::{CONFLICT_CODE, ReplayOutcome};
-pub use crate::write::values::{reply_bytes, result_bytes};
+pub use crate::write::transaction::{CONFLICT_CODE, ForkStatementResult, ReplayOutcome};
 pub use crate::write::writer::DatabaseWriter;
 
 /// Returns the version of the bundled SQLite, such as `3.54.0`.

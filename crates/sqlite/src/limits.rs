@@ -24,8 +24,8 @@ use rusqlite::{Connection, Row};
 use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 use crate::ffi::connection;
+use crate::identifier;
 use crate::open::{SQLITE_LENGTH_MAX, SqlLimits};
-use crate::system_tables;
 
 #[cfg(test)]
 mod tests {
@@ -119,7 +119,7 @@ pub(crate) fn function_allowed_on(name: &str) -> AllowedOn {
 pub(crate) fn table_allowed_on(name: &str) -> AllowedOn {
     match find_rule(RESTRICTED_TABLES, name) {
         Some(allowed) => allowed,
-        None if system_tables::is_system_table(name) => AllowedOn::Neither,
+        None if identifier::is_system_table(name) => AllowedOn::Neither,
         None => AllowedOn::Both,
     }
 }

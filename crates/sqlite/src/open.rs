@@ -20,9 +20,9 @@ use rusqlite::{Connection, OpenFlags};
 
 use crate::error::Error;
 use crate::extensions::Extensions;
+use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::vfs::{self, VfsClock};
 use crate::ffi::{fork_vfs, functions};
-use crate::fork::ForkSnapshot;
 use crate::limits;
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
-//! Fsync, checkpointing and validation of SQLite's write-ahead log (WAL).
+//! Validates SQLite's write-ahead log (WAL).
 //!
-//! * [`Checkpointer`] copies the WAL into the database file, concurrently with the writer.
-//! * `WalFile` fsyncs the `-wal` file, which makes the applied log entries durable.
 //! * `WalFloor` records which WAL frames the database file depends on. Those frames are verified at every startup
 //!   (invariant D7).
 //! * `WalFrameReader` determines how many frames of a WAL SQLite would accept.
@@ -9,187 +7,18 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use command::fault;
-use rusqlite::Connection;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::{self, FileFaults};
-use crate::error::Error;
-use crate::ffi;
-use crate::ffi::connection::{self, CheckpointProgress};
-use crate::open::{self, DatabaseOptions};
+use crate::disk;
+use crate::error::{self, Error};
 
 #[cfg(test)]
 mod tests {
     mod wal_floor;
     mod wal_frames;
-    mod writeback;
-}
-
-/// Copies the WAL into the database file, concurrently with the writer.
-///
-/// ```text
-///  checkpointer:  ── backfill ────────────────┐        (its own connection, on any thread)
-///  writer:        commit commit commit commit │ finish │ commit…   the next commit restarts the WAL
-/// ```
-///
-/// Under a steady write load, a background checkpoint never catches up, so the WAL would never restart. A truncating
-/// checkpoint would block the writer for its whole duration. The checkpointer therefore copies most frames, and the
-/// writer copies the few remaining frames between two batches.
-///
-/// A checkpoint does not wait for readers. While a reader needs the WAL, the WAL keeps growing and is fsynced along the
-/// way. Otherwise the first checkpoint after the reader finishes would need one large fsync, which would stall the Raft
-/// log's fsyncs.
-pub struct Checkpointer {
-    connection: Connection,
-    wal: WalFile,
-}
-
-impl Checkpointer {
-    /// Opens a connection to the existing database at `path`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
-    pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
-        disk::clear_failure();
-        let opened = open::open_writer(path, options);
-        Ok(Self {
-            connection: opened
-                .map_err(|error| disk::take_exhaustion_error_or("open a checkpoint connection", error))?,
-            wal: WalFile::for_database(path),
-        })
-    }
-
-    /// Copies as many WAL frames into the database as open read transactions allow, and fsyncs both files. If a reader
-    /// prevented some frames from being copied, those frames are still fsynced in the WAL. Blocks on disk I/O. Returns
-    /// `None` if another checkpoint is running.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (invariant D5).
-    /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
-    /// still in the WAL.
-    pub fn backfill(&mut self) -> Result<Option<CheckpointProgress>, Error> {
-        let progress = checkpoint_passive(&self.connection)?;
-        if progress.is_some_and(|progress| progress.is_blocked_by_reader()) {
-            self.wal.sync()?;
-        }
-        Ok(progress)
-    }
-}
-
-/// Runs a passive checkpoint on `connection`. Returns `None` if another checkpoint is running.
-pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<CheckpointProgress>, Error> {
-    disk::clear_failure();
-    disk::end_transaction();
-    let result = connection::checkpoint_passive(connection);
-    disk::check_failure("checkpoint")?;
-    result.map_err(|code| Error::NodeFailure {
-        what: "checkpoint".to_owned(),
-        message: rusqlite::ffi::code_to_str(code).to_owned(),
-    })
-}
-
-/// Number of newly written WAL bytes that triggers asynchronous writeback. Without early writeback, the fsync before a
-/// checkpoint would write megabytes and stall the Raft log's fsyncs.
-const WRITEBACK_THRESHOLD_BYTES: u64 = 256 * 1024;
-
-/// A database's `-wal` file, with a separate file descriptor for fsync.
-///
-/// With `synchronous=NORMAL`, SQLite does not fsync the WAL on commit, so Quorlite fsyncs the file itself when the
-/// applied index must be durable. The descriptor stays open, so that the kernel reports writeback errors that occur
-/// between two fsyncs. Closing the descriptor cannot release SQLite's POSIX locks, because SQLite locks only the
-/// database and shared-memory files.
-pub(crate) struct WalFile {
-    path: PathBuf,
-    file: Option<File>,
-    /// Offset up to which writeback has been started since the WAL last restarted.
-    writeback_offset: u64,
-}
-
-impl WalFile {
-    /// Returns the WAL of `database`. The file does not have to exist yet.
-    pub(crate) fn for_database(database: &Path) -> Self {
-        Self {
-            path: disk::sidecar_path(database, "-wal"),
-            file: None,
-            writeback_offset: 0,
-        }
-    }
-
-    /// Starts asynchronous writeback once enough new data has accumulated. `bytes` is the WAL's current length. Does
-    /// not wait, and makes nothing durable.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::sync`].
-    pub(crate) fn start_writeback(&mut self, bytes: u64) -> Result<(), Error> {
-        // If the WAL has become shorter, SQLite has restarted it from the beginning.
-        if bytes < self.writeback_offset {
-            self.writeback_offset = 0;
-        }
-        let length = bytes - self.writeback_offset;
-        // There is no file descriptor until the first fsync opens the file. Writeback is also skipped if a fault
-        // injector is installed, because the injector must control when data reaches the disk.
-        let Some(file) = self.file.as_ref().filter(|_| length >= WRITEBACK_THRESHOLD_BYTES) else {
-            return Ok(());
-        };
-        if disk::injector_for(&self.path).is_none() {
-            ffi::start_writeback(file, self.writeback_offset, length).map_err(|error| self.poison(&error))?;
-        }
-        self.writeback_offset = bytes;
-        Ok(())
-    }
-
-    /// Fsyncs the WAL. If there is no WAL file, nothing needs to be fsynced: all data is then in the database file,
-    /// which was fsynced when it was last closed.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NodeFailure`] if the fsync fails, and [`Error::Poisoned`] on every later call (invariant D5).
-    pub(crate) fn sync(&mut self) -> Result<(), Error> {
-        if disk::is_poisoned(&self.path) {
-            return Err(Error::Poisoned {
-                path: self.path.clone(),
-            });
-        }
-        let injector = disk::injector_for(&self.path);
-        self.sync_data(injector.as_deref())
-            .map_err(|error| self.poison(&error))?;
-        if let Some(injector) = injector {
-            injector.after_sync(&self.path);
-        }
-        Ok(())
-    }
-
-    /// Records that an fsync or writeback of the WAL failed, so that the file is never fsynced again (invariant D5),
-    /// and converts `error` into a node failure.
-    fn poison(&self, error: &io::Error) -> Error {
-        disk::poison(&self.path);
-        Error::NodeFailure {
-            what: format!("sync {}", self.path.display()),
-            message: error.to_string(),
-        }
-    }
-
-    fn sync_data(&mut self, injector: Option<&dyn FileFaults>) -> io::Result<()> {
-        if self.file.is_none() {
-            match File::open(&self.path) {
-                Ok(file) => {
-                    // SQLite created the file, so its directory entry must be made durable too.
-                    disk::sync_parent_dir(&self.path, injector)?;
-                    self.file = Some(file);
-                }
-                Err(error) if error.kind() == ErrorKind::NotFound => {}
-                Err(error) => return Err(error),
-            }
-        }
-        let sync = || self.file.as_ref().map_or(Ok(()), File::sync_data);
-        disk::with_faults(injector, |faults| faults.on_sync(&self.path), sync)
-    }
 }
 
 /// Suffix of the file that stores the [`WalFloor`].
@@ -258,7 +87,7 @@ pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error>
     let higher_floor = existing.filter(|existing| existing.salts == floor.salts && existing.frames > floor.frames);
     let bytes = encode_floor(higher_floor.unwrap_or(floor));
     write_floor(&path, &bytes, existing.is_none()).map_err(|error| {
-        if disk::is_resource_exhausted(&error) {
+        if error::is_resource_exhausted(&error) {
             return Error::io(format!("write {}", path.display()))(error);
         }
         disk::poison(&path);

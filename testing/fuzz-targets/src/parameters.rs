@@ -12,7 +12,7 @@ use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use http::json::reader;
 use http::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use rusqlite::Connection;
-use sqlite::write::values::{Bindings, NO_VALUES_HINT, ReportedCount};
+use sqlite::values::{Bindings, NO_VALUES_HINT, ReportedCount};
 use sqlite::{CachedConnection, SqlError, StepStatus};
 
 use crate::body::is_equivalent_value;

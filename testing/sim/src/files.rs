@@ -23,7 +23,7 @@ use image::FileImage;
 use mutation::Mutation;
 use parking_lot::Mutex;
 use sqlite::disk::{FaultAction, FileFaults};
-use sqlite::transfer::load;
+use sqlite::transfer::staging;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::bit_rot::CorruptionKind;
@@ -154,7 +154,7 @@ impl MachineFiles {
 /// Returns whether `path` is a file in which a `/db/load` upload is staged.
 fn is_staged_load(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
-    name.and_then(load::parse_load_id).is_some()
+    name.and_then(staging::parse_load_id).is_some()
 }
 
 fn path_ends_with(path: &Path, suffix: &[u8]) -> bool {

@@ -11,10 +11,10 @@ use super::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, 
 use crate::error::Error;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
+use crate::read::monitor::QueryCancelToken;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
-use crate::read::reader::QueryCancelToken;
+use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
-use crate::transfer::stream::SnapshotLimits;
 
 struct Fixture {
     _dir: tempfile::TempDir,

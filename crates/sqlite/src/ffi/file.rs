@@ -19,7 +19,9 @@
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
-use std::ffi::{c_int, c_void};
+use std::ffi::{c_char, c_int, c_void};
+use std::hash::{BuildHasher, RandomState};
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{io, ptr, slice};
@@ -27,7 +29,7 @@ use std::{io, ptr, slice};
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
-use crate::ffi::vfs::{TemporaryName, VfsDirectory};
+use crate::error;
 use crate::wal::{self, WalFloor};
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
@@ -83,6 +85,25 @@ struct File {
     state: *mut FileState,
 }
 
+/// The name of a temporary file. SQLite unlinks the file right after opening it, but uses the name until the file is
+/// closed.
+pub(super) struct TemporaryName(Box<[u8]>);
+
+impl TemporaryName {
+    /// Generates a unique random name in `dir`.
+    pub(super) fn new(dir: &Path) -> Self {
+        // Each new `RandomState` has a different random seed.
+        let number = RandomState::new().hash_one(0);
+        let path = dir.join(format!("temporary-{number:016x}"));
+        // SQLite expects file names to end with two NULs.
+        Self([path.as_os_str().as_bytes(), b"\0\0"].concat().into())
+    }
+
+    pub(super) fn as_ptr(&self) -> *const c_char {
+        self.0.as_ptr().cast()
+    }
+}
+
 /// The information needed to wrap a newly opened file.
 pub(super) struct OpenedFile {
     /// Path of the file, or `None` for a temporary file.
@@ -90,7 +111,7 @@ pub(super) struct OpenedFile {
     /// The generated name, if this is a temporary file.
     pub(super) temporary: Option<TemporaryName>,
     /// The directory that contains the file.
-    pub(super) dir: &'static VfsDirectory,
+    pub(super) dir: &'static Path,
     /// Whether checkpoints through this file must raise the WAL floor. True for the database file as opened by the
     /// writer or the checkpointer.
     pub(super) maintains_floor: bool,
@@ -102,7 +123,7 @@ struct FileState {
     path: Option<PathBuf>,
     /// The name of a temporary file. Kept alive because the unix VFS's file points to the name.
     _temporary: Option<TemporaryName>,
-    dir: &'static VfsDirectory,
+    dir: &'static Path,
     /// The known size of the file in bytes. Writes below this offset need no additional disk space.
     size: Cell<u64>,
     /// Bytes that can still be written to a temporary file before the next fsync.
@@ -242,9 +263,9 @@ impl FileState {
         let needs_no_space = matches!(operation, "read" | "sync");
         disk::record_failure(LocalFailure {
             operation,
-            path: Some(self.path.as_ref().unwrap_or(&self.dir.path).clone()),
+            path: Some(self.path.as_deref().unwrap_or(self.dir).to_owned()),
             message: format!("{error} (code {code})"),
-            is_resource_exhausted: !needs_no_space && disk::is_resource_exhausted(&error),
+            is_resource_exhausted: !needs_no_space && error::is_resource_exhausted(&error),
         });
         code
     }
@@ -255,7 +276,7 @@ impl FileState {
         let Some(more) = end.checked_sub(self.size.get()).filter(|more| *more > 0) else {
             return true;
         };
-        let has_space = disk::try_claim_space(&self.dir.path, more);
+        let has_space = disk::try_claim_space(self.dir, more);
         if has_space {
             self.size.set(end);
         }

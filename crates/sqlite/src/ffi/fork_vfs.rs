@@ -23,14 +23,15 @@ use std::sync::Arc;
 use std::{io, ptr, slice};
 
 use parking_lot::Mutex;
-use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
-use rusqlite::{Connection, ffi};
+use rusqlite::Connection;
+use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
 
 use crate::disk::{self, LocalFailure, TemporaryFile};
-use crate::error::Error;
+use crate::error::{self, Error};
+use crate::ffi::connection;
+use crate::ffi::file::INDEX_REGION_BYTES;
+use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::vfs::{self, VfsClock};
-use crate::ffi::{connection, file::INDEX_REGION_BYTES};
-use crate::fork::ForkSnapshot;
 
 /// The database file name that every fork uses.
 pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
@@ -506,7 +507,7 @@ impl PrivateWal {
             operation,
             path: Some(self.dir.to_owned()),
             message: error.to_string(),
-            is_resource_exhausted: disk::is_resource_exhausted(error),
+            is_resource_exhausted: error::is_resource_exhausted(error),
         });
         code
     }

@@ -18,8 +18,8 @@ use std::{ptr, slice};
 use memchr::memmem;
 use rusqlite::{Connection, ffi};
 
+use crate::callback_state::CallbackState;
 use crate::error::Error;
-use crate::write::engine::WriterContext;
 
 #[cfg(test)]
 mod tests;
@@ -43,7 +43,7 @@ static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, inst
 
 /// Installs the writer's versions of `random()`, `randomblob()`, `changes()` and `total_changes()`, which use the state
 /// in `context`, and the functions in [`LINEAR_TIME_FUNCTIONS`].
-pub(crate) fn install_functions(connection: &Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
+pub(crate) fn install_functions(connection: &Connection, context: &Arc<CallbackState>) -> Result<(), Error> {
     // These are not marked deterministic, so SQLite still rejects them in indexes and generated columns.
     register_function(connection, context, c"random", 0, FUNCTION_FLAGS, random)?;
     register_function(connection, context, c"randomblob", 1, FUNCTION_FLAGS, random_blob)?;
@@ -59,7 +59,7 @@ pub(crate) fn install_functions(connection: &Connection, context: &Arc<WriterCon
 
 fn register_function(
     connection: &Connection,
-    context: &Arc<WriterContext>,
+    context: &Arc<CallbackState>,
     name: &CStr,
     arguments: c_int,
     flags: c_int,
@@ -91,22 +91,22 @@ fn register_function(
 
 unsafe extern "C" fn release_context(data: *mut c_void) {
     // SAFETY: `data` came from `Arc::into_raw` and is released only once.
-    drop(unsafe { Arc::from_raw(data.cast::<WriterContext>().cast_const()) });
+    drop(unsafe { Arc::from_raw(data.cast::<CallbackState>().cast_const()) });
 }
 
-/// Returns the [`WriterContext`] that the called SQL function was registered with.
+/// Returns the [`CallbackState`] that the called SQL function was registered with.
 ///
 /// # Safety
 ///
 /// `call` must be the `sqlite3_context` of a function registered with [`register_function`].
-unsafe fn writer_context<'a>(call: Call) -> &'a WriterContext {
-    // SAFETY: the function's user data is a `WriterContext`, which stays alive as long as the function is registered.
-    unsafe { &*ffi::sqlite3_user_data(call).cast::<WriterContext>() }
+unsafe fn callback_state<'a>(call: Call) -> &'a CallbackState {
+    // SAFETY: the function's user data is a `CallbackState`, which stays alive as long as the function is registered.
+    unsafe { &*ffi::sqlite3_user_data(call).cast::<CallbackState>() }
 }
 
 unsafe extern "C" fn random(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
-    unsafe { ffi::sqlite3_result_int64(call, writer_context(call).next_random()) }
+    // SAFETY: this callback is registered with `register_function`, as `callback_state` requires.
+    unsafe { ffi::sqlite3_result_int64(call, callback_state(call).next_random()) }
 }
 
 unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
@@ -122,7 +122,7 @@ unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
             return ffi::sqlite3_result_error_nomem(call);
         }
         blob.write_bytes(0, length);
-        writer_context(call).fill_random(slice::from_raw_parts_mut(blob, length));
+        callback_state(call).fill_random(slice::from_raw_parts_mut(blob, length));
         ffi::sqlite3_result_blob64(call, blob.cast(), length as u64, Some(free));
     }
 }
@@ -135,11 +135,11 @@ unsafe extern "C" fn free(memory: *mut c_void) {
 /// Implements `changes()`. The writer resets SQLite's own counter to 0 before each statement that calls this function.
 /// If that counter is still 0, the function returns the replicated counter instead.
 unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
+    // SAFETY: this callback is registered with `register_function`, as `callback_state` requires.
     unsafe {
         let local = ffi::sqlite3_changes64(ffi::sqlite3_context_db_handle(call));
         let count = if local == 0 {
-            writer_context(call).changes.load(Relaxed)
+            callback_state(call).changes.load(Relaxed)
         } else {
             local
         };
@@ -148,10 +148,10 @@ unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
 }
 
 unsafe extern "C" fn total_changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: this callback is registered with `register_function`, as `writer_context` requires.
+    // SAFETY: this callback is registered with `register_function`, as `callback_state` requires.
     unsafe {
         let local = ffi::sqlite3_total_changes64(ffi::sqlite3_context_db_handle(call));
-        let offset = writer_context(call).total_changes_offset.load(Relaxed);
+        let offset = callback_state(call).total_changes_offset.load(Relaxed);
         ffi::sqlite3_result_int64(call, local.wrapping_add(offset));
     }
 }

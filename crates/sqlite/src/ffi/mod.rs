@@ -6,8 +6,10 @@
 
 pub(crate) mod connection;
 pub(crate) mod file;
+pub(crate) mod fork_snapshot;
 pub(crate) mod fork_vfs;
 pub(crate) mod functions;
+pub(crate) mod hooks;
 pub(crate) mod savepoints;
 pub(crate) mod statement;
 pub(crate) mod vfs;

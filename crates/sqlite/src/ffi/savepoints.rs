@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, ffi};
 
+use crate::callback_state::CallbackState;
 use crate::error::Error;
-use crate::write::engine::WriterContext;
 
 /// Makes SQLite report savepoints until the current transaction ends. The statement stores nothing.
 pub(crate) const JOIN_TRANSACTION_SQL: &str = "INSERT INTO sqlite_quorlite_savepoints VALUES(NULL)";
@@ -36,11 +36,11 @@ static MODULE: ffi::sqlite3_module = ffi::sqlite3_module {
 #[repr(C)]
 struct SavepointTable {
     base: ffi::sqlite3_vtab,
-    context: *const WriterContext,
+    context: *const CallbackState,
 }
 
 /// Registers the virtual table on `connection`.
-pub(crate) fn install(connection: &Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
+pub(crate) fn install(connection: &Connection, context: &Arc<CallbackState>) -> Result<(), Error> {
     let data = Arc::as_ptr(context).cast_mut().cast::<c_void>();
     let name = c"sqlite_quorlite_savepoints";
     // SAFETY: the handle is alive and the module is static. The context outlives the connection, because the

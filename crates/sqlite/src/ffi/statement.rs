@@ -20,14 +20,19 @@ use std::ptr::{self, NonNull};
 use std::slice;
 use std::sync::Arc;
 
-pub use command::error::SqlError;
 use command::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
+use crate::error;
 use crate::ffi::connection;
-use crate::limits::{MemoryReservation, MemoryScope};
-use crate::read::inline::LruCache;
-use crate::{error, limits};
+use crate::limits::{self, MemoryReservation, MemoryScope};
+use crate::lru_cache::LruCache;
+
+pub use command::error::SqlError;
+
+/// Tag that marks a prepared statement as internal, so that a user statement with the same SQL does not reuse it from
+/// the statement cache.
+pub(crate) const INTERNAL_STATEMENT_TAG: u32 = u32::MAX;
 
 /// Maximum SQL length of a cached statement. Longer statements are usually bulk loads, which are rarely repeated and
 /// would evict many short statements.
@@ -254,6 +259,33 @@ impl CachedConnection {
     fn last_error(&self, code: c_int) -> SqlError {
         // SAFETY: the connection is open as long as `self` lives.
         unsafe { last_error(self.connection.handle(), code) }
+    }
+
+    /// Runs an internal statement that returns no rows.
+    pub(crate) fn run_statement(&self, sql: &str, values: &[CellRef<'_>]) -> Result<(), SqlError> {
+        self.for_each_row(sql, values, |_| ())
+    }
+
+    /// Runs an internal statement, and calls `on_row` for each row.
+    pub(crate) fn for_each_row(
+        &self,
+        sql: &str,
+        values: &[CellRef<'_>],
+        mut on_row: impl FnMut(&[CellRef<'_>]),
+    ) -> Result<(), SqlError> {
+        let (statement, _) = self.prepare(sql)?;
+        let Some(mut statement) = statement else {
+            return Ok(());
+        };
+        statement.set_tag(INTERNAL_STATEMENT_TAG);
+        let mut execution = statement.begin();
+        for (index, value) in values.iter().enumerate() {
+            execution.bind(index + 1, *value)?;
+        }
+        while execution.step()? == StepStatus::Row {
+            on_row(execution.row()?);
+        }
+        Ok(())
     }
 }
 

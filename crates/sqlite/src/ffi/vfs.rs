@@ -27,8 +27,9 @@ use parking_lot::Mutex;
 use rusqlite::ffi;
 
 use crate::disk::{self, FaultAction, LocalFailure};
-use crate::error::Error;
-use crate::ffi::{connection, file};
+use crate::error::{self, Error};
+use crate::ffi::connection;
+use crate::ffi::file::{self, TemporaryName};
 
 /// The Unix epoch as a Julian day number, in milliseconds. SQLite represents the current time in this form.
 const UNIX_EPOCH_JULIAN_MS: i64 = 210_866_760_000_000;
@@ -44,28 +45,9 @@ pub(crate) enum VfsClock {
 }
 
 /// The `pAppData` of a registered VFS: its directory and clock.
-pub(super) struct VfsDirectory {
-    pub(super) path: PathBuf,
+struct VfsDirectory {
+    path: PathBuf,
     clock: VfsClock,
-}
-
-/// The name of a temporary file. SQLite unlinks the file right after opening it, but uses the name until the file is
-/// closed.
-pub(super) struct TemporaryName(Box<[u8]>);
-
-impl TemporaryName {
-    /// Generates a unique random name in `dir`.
-    fn new(dir: &Path) -> Self {
-        // Each new `RandomState` has a different random seed.
-        let number = RandomState::new().hash_one(0);
-        let path = dir.join(format!("temporary-{number:016x}"));
-        // SQLite expects file names to end with two NULs.
-        Self([path.as_os_str().as_bytes(), b"\0\0"].concat().into())
-    }
-
-    fn as_ptr(&self) -> *const c_char {
-        self.0.as_ptr().cast()
-    }
 }
 
 /// The unix VFS.
@@ -249,7 +231,7 @@ unsafe extern "C" fn open(
             maintains_floor: dir.clock == VfsClock::Entry && flags & ffi::SQLITE_OPEN_MAIN_DB != 0,
             path,
             temporary,
-            dir,
+            dir: &dir.path,
             injector,
         };
         file::wrap_file(target, opened);
@@ -276,7 +258,7 @@ fn record_open_failure(path: Option<PathBuf>, dir: &VfsDirectory, action: FaultA
         } else {
             "create a temporary file in"
         },
-        is_resource_exhausted: disk::is_resource_exhausted(&error) || path.is_none() && !is_io_error,
+        is_resource_exhausted: error::is_resource_exhausted(&error) || path.is_none() && !is_io_error,
         path: Some(path.unwrap_or_else(|| dir.path.clone())),
         message: error.to_string(),
     });

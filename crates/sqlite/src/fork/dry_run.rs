@@ -13,7 +13,8 @@ use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::limits::MemoryScope;
 use crate::system_tables::ReplicaState;
-use crate::write::engine::{Engine, StatementFlags};
+use crate::write::context::StatementFlags;
+use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
 
 impl Fork {

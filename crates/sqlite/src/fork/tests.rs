@@ -8,13 +8,13 @@ use command::entry::{TransactionCommit, TransactionStatement};
 use command::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
-use super::{Fork, ForkError, ForkOptions, ForkPool, ForkStatementResult};
+use super::{Fork, ForkError, ForkOptions, ForkPool};
 use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
-use crate::write::transaction::ReplayOutcome;
+use crate::write::transaction::{ForkStatementResult, ReplayOutcome};
 use crate::write::writer::DatabaseWriter;
 
 mod differential;

@@ -20,9 +20,9 @@ use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
+use crate::identifier;
 use crate::limits::{self, AllowedOn};
 use crate::opened_tables::TableNames;
-use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
@@ -388,7 +388,7 @@ impl ReadAuthorizer {
     pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
         let listed = self.tables.get();
         let is_protected = |name: &str| {
-            listed.is_some() || system_tables::is_system_table(name) || system_tables::is_application_table(name)
+            listed.is_some() || identifier::is_system_table(name) || identifier::is_application_table(name)
         };
         let virtual_tables = listed.map_or(&[][..], |tables| tables);
         *self.table_names.lock() = self.bypass(|| TableNames::load(cached_connection, is_protected, virtual_tables))?;
@@ -457,7 +457,7 @@ impl AuthorizerState {
             AuthAction::Read { table_name, .. } if limits::table_allowed_on(table_name) == AllowedOn::Neither => {
                 return self.deny(DenyReason::Table((*table_name).to_owned()));
             }
-            AuthAction::Read { table_name, .. } if system_tables::is_application_table(table_name) => {
+            AuthAction::Read { table_name, .. } if identifier::is_application_table(table_name) => {
                 self.has_application_table = true;
                 if !self.allows_application_tables {
                     return self.deny(DenyReason::Table((*table_name).to_owned()));

@@ -19,20 +19,16 @@
 //!   because the quantum can be checked only between steps.
 //! * An inline query never waits for a lock or a connection.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, Hasher};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use command::request;
 use command::rows::RowSink;
-use parking_lot::Mutex;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::error::Error;
 use crate::limits::{self, MemoryScope};
-use crate::read::reader::{QueryLimits, QueryOptions, Reader, ReadyStatement, STEPS_PER_PROGRESS_CALL, StepQuantum};
+use crate::read::monitor::{QueryLimits, STEPS_PER_PROGRESS_CALL, StepQuantum};
+use crate::read::profiles::{CostProfile, StatementProfiles};
+use crate::read::reader::{QueryOptions, Reader, ReadyStatement};
 
 #[cfg(test)]
 mod tests;
@@ -52,13 +48,6 @@ const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as
 /// happens before the first statement runs.
 const INLINE_STATEMENTS_MAX: usize = 16;
 
-/// Maximum number of profiles. The least recently updated profile is evicted first.
-const PROFILES_MAX: usize = 512;
-
-/// Maximum length of a SQL string that is profiled, in bytes. With [`PROFILES_MAX`] profiles, the stored SQL takes at
-/// most one megabyte.
-const PROFILED_SQL_BYTES_MAX: usize = 2048;
-
 /// Maximum number of opcodes in the bytecode of a statement that may run inline. A longer program is profiled as
 /// [`CostProfile::Unbounded`].
 const PROGRAM_OPCODES_MAX: usize = 1000;
@@ -76,38 +65,6 @@ pub(crate) enum InlineOutcome {
     Declined,
 }
 
-/// The expected cost of a SQL string, based on its earlier runs and its bytecode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CostProfile {
-    /// The statement has run once, and its bytecode has not been inspected yet.
-    Seen,
-    /// The statement's last run took at most [`SHORT_STEPS_MAX`] steps.
-    Short,
-    /// The statement's last run took more steps, or could not be completed inline.
-    Long,
-    /// A single step may take unbounded time.
-    Unbounded,
-}
-
-/// The cost profiles of SQL strings, shared by all readers of one database.
-pub(crate) struct StatementProfiles {
-    profiles: Mutex<LruCache<CostProfile>>,
-    /// The version of the schema that the profiles were last used with.
-    schema_version: AtomicI32,
-    /// Set when SQLite has reported a corrupt page.
-    saw_corruption: AtomicBool,
-}
-
-impl Default for StatementProfiles {
-    fn default() -> Self {
-        Self {
-            profiles: Mutex::new(LruCache::new(PROFILES_MAX)),
-            schema_version: AtomicI32::new(0),
-            saw_corruption: AtomicBool::new(false),
-        }
-    }
-}
-
 impl StatementProfiles {
     /// Returns whether all `statements` are known to be short reads and `options` allow running them inline.
     pub(crate) fn can_run_inline(&self, statements: &[request::Statement], options: &QueryOptions) -> bool {
@@ -121,46 +78,6 @@ impl StatementProfiles {
         statements
             .iter()
             .all(|statement| statement.sql.is_empty() || profiles.get(&statement.sql) == Some(&CostProfile::Short))
-    }
-
-    /// Records that SQLite has reported a corrupt page to one of the readers.
-    pub(crate) fn report_corruption(&self) {
-        self.saw_corruption.store(true, Ordering::Relaxed);
-    }
-
-    /// Returns whether [`Self::report_corruption`] has been called, and resets the flag.
-    pub(crate) fn take_corruption_flag(&self) -> bool {
-        self.saw_corruption.swap(false, Ordering::Relaxed)
-    }
-
-    /// Discards all profiles if they belong to another version of the schema.
-    pub(crate) fn set_schema_version(&self, version: i32) {
-        let mut profiles = self.profiles.lock();
-        if self.schema_version.swap(version, Ordering::Relaxed) != version {
-            profiles.clear();
-        }
-    }
-
-    /// Returns whether `sql` is known to be a short read.
-    pub(crate) fn is_short(&self, sql: &str) -> bool {
-        self.profile(sql) == Some(CostProfile::Short)
-    }
-
-    fn profile(&self, sql: &str) -> Option<CostProfile> {
-        self.profiles.lock().get(sql).copied()
-    }
-
-    fn set_profile(&self, sql: &str, profile: CostProfile) {
-        if sql.len() > PROFILED_SQL_BYTES_MAX {
-            return;
-        }
-        let mut profiles = self.profiles.lock();
-        let key = profiles.take(sql).map_or_else(|| Arc::from(sql), |(key, _)| key);
-        profiles.put(key, profile);
-    }
-
-    fn remove_profile(&self, sql: &str) {
-        self.profiles.lock().take(sql);
     }
 }
 
@@ -297,71 +214,4 @@ fn is_step_bounded(opcode: &str, operand: &str) -> bool {
     }
     let is_virtual = opcode.starts_with('V') && opcode != "Variable";
     !is_virtual && !UNBOUNDED_OPCODES.contains(&opcode)
-}
-
-/// A cache keyed by SQL string that evicts the least recently inserted value. To mark a value as used,
-/// [`take`](Self::take) it and [`put`](Self::put) it back. Stores cost profiles and prepared statements.
-pub(crate) struct LruCache<T> {
-    /// Each value with the sequence number of its [`put`](Self::put).
-    by_text: HashMap<Arc<str>, (u64, T), BuildHasherDefault<TextHasher>>,
-    put_count: u64,
-    capacity: usize,
-}
-
-/// A fast, unseeded hasher. The cache is too small for deliberate collisions to do any harm.
-#[derive(Default)]
-struct TextHasher(u64);
-
-impl<T> LruCache<T> {
-    /// Creates a cache for at most `capacity` values.
-    pub(crate) fn new(capacity: usize) -> Self {
-        Self {
-            by_text: HashMap::default(),
-            put_count: 0,
-            capacity,
-        }
-    }
-
-    fn get(&self, text: &str) -> Option<&T> {
-        self.by_text.get(text).map(|(_, value)| value)
-    }
-
-    /// Removes a value. Also returns its key, so that the next [`Self::put`] can reuse the allocation.
-    pub(crate) fn take(&mut self, text: &str) -> Option<(Arc<str>, T)> {
-        let (key, (_, value)) = self.by_text.remove_entry(text)?;
-        Some((key, value))
-    }
-
-    /// Inserts a value, evicting the oldest value if the cache is full.
-    pub(crate) fn put(&mut self, key: Arc<str>, value: T) {
-        if self.capacity == 0 {
-            return;
-        }
-        if self.by_text.len() >= self.capacity {
-            // Sequence numbers are unique, so eviction does not depend on the map's iteration order.
-            let oldest = self.by_text.iter().min_by_key(|(_, (number, _))| *number);
-            if let Some(key) = oldest.map(|(key, _)| Arc::clone(key)) {
-                self.by_text.remove(&key);
-            }
-        }
-        self.put_count += 1;
-        self.by_text.insert(key, (self.put_count, value));
-    }
-
-    pub(crate) fn clear(&mut self) {
-        self.by_text.clear();
-    }
-}
-
-impl Hasher for TextHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 = xxh3_64_with_seed(bytes, self.0);
-    }
-
-    /// Ignores the terminator byte that `str` adds. It is not needed, because each key is a single string.
-    fn write_u8(&mut self, _: u8) {}
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
 }

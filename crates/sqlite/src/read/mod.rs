@@ -2,6 +2,9 @@
 
 pub(crate) mod authorizer;
 pub(crate) mod inline;
+pub(crate) mod monitor;
 pub(crate) mod pool;
+mod profiles;
 pub(crate) mod reader;
 pub mod scheduler;
+pub(crate) mod snapshot;

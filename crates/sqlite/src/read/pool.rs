@@ -22,15 +22,15 @@ use command::request;
 use command::rows::RowSink;
 use parking_lot::{Condvar, Mutex, RwLock};
 
-use crate::content_hash::ContentSnapshot;
+use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::generations::Generation;
 use crate::limits::{self, MemoryScope};
 use crate::open::{self, DatabaseOptions};
-use crate::read::inline::{InlineOutcome, StatementProfiles};
-use crate::read::reader::{MonotonicClock, QueryOptions, Reader};
+use crate::read::inline::InlineOutcome;
+use crate::read::profiles::StatementProfiles;
+use crate::read::reader::{QueryOptions, Reader};
 use crate::read::scheduler::QueryScheduler;
-use crate::transfer::stream::SnapshotLimits;
 
 #[cfg(test)]
 mod tests;
@@ -55,9 +55,9 @@ pub struct ReaderPoolOptions {
 /// A thread-safe pool of readers for the current database.
 pub struct ReaderPool {
     current: RwLock<Arc<GenerationPool>>,
-    database: DatabaseOptions,
+    pub(crate) database: DatabaseOptions,
     options: ReaderPoolOptions,
-    clock: MonotonicClock,
+    pub(crate) clock: MonotonicClock,
     scheduler: Arc<QueryScheduler>,
 }
 
@@ -200,16 +200,6 @@ impl ReaderPool {
     /// Returns the generation that new leases read.
     pub fn generation(&self) -> Generation {
         self.current_pool().generation.clone()
-    }
-
-    /// Takes a snapshot of the current database on a dedicated connection, so that its content can be hashed.
-    pub fn pin_content(&self, snapshot_limits: SnapshotLimits) -> Result<ContentSnapshot, Error> {
-        ContentSnapshot::pin(
-            &self.generation(),
-            &self.database,
-            Arc::clone(&self.clock),
-            snapshot_limits,
-        )
     }
 
     /// Returns whether SQLite has reported a corrupt page to a reader of the current generation since the last call.

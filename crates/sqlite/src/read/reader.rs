@@ -24,17 +24,17 @@
 use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use command::request::{SessionContext, SessionCounters, StatementDescription};
+use command::fault;
+use command::request::{self, SessionContext, SessionCounters, StatementDescription};
 use command::rows::{Columns, ResultEnd, RowSink};
-use command::{fault, request};
 use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
 use sql::Setting;
 
+use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
@@ -43,9 +43,10 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement,
 use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
-use crate::read::inline::StatementProfiles;
-use crate::read::scheduler::{self, QueryScheduler};
-use crate::write::values::{Bindings, ReportedCount};
+use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
+use crate::read::profiles::StatementProfiles;
+use crate::read::scheduler::QueryScheduler;
+use crate::values::{Bindings, ReportedCount};
 
 #[cfg(test)]
 pub(crate) mod tests {
@@ -61,10 +62,6 @@ const CACHED_STATEMENTS_MAX: usize = 64;
 /// Number of rows between two checks of a query's limits. In addition, the limits are checked after each of the first
 /// 16 rows. A check costs about as much as reading one cell.
 const ROWS_BETWEEN_CHECKS: u64 = 16;
-
-/// VM steps between progress handler calls. This many steps take a few microseconds, and the calls add about 1%
-/// overhead.
-pub(crate) const STEPS_PER_PROGRESS_CALL: i32 = 500;
 
 /// Error message for a write that was sent as a query.
 const WRITE_IN_QUERY_MESSAGE: &str = "attempt to change database via query operation";
@@ -621,178 +618,6 @@ pub(crate) fn node_failure(error: &SqlError) -> Option<Error> {
         ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(Error::CorruptDatabase { what, message }),
         ffi::SQLITE_IOERR | ffi::SQLITE_NOMEM => Some(Error::NodeFailure { what, message }),
         _ => None,
-    }
-}
-
-/// A monotonic clock, injected so that the simulator can replace it.
-pub type MonotonicClock = Arc<dyn Fn() -> Instant + Send + Sync>;
-
-/// Lets another thread cancel a query. Cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub struct QueryCancelToken {
-    is_canceled: Arc<AtomicBool>,
-}
-
-/// Why a statement was interrupted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InterruptReason {
-    /// [`QueryCancelToken::cancel`] was called.
-    Cancelled,
-    /// The deadline has passed.
-    Deadline,
-    /// The snapshot has reached its maximum age.
-    SnapshotTooOld,
-    /// An inline query has exceeded its step or time budget (see [`StepQuantum`]).
-    StepQuantum,
-}
-
-/// The conditions that interrupt the statements on a connection.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct QueryLimits {
-    pub(crate) cancel: Option<QueryCancelToken>,
-    pub(crate) deadline: Option<Instant>,
-    pub(crate) age_limit: Option<Instant>,
-    pub(crate) quantum: Option<StepQuantum>,
-}
-
-/// The step and time budget of an inline query. The budget is needed because the query blocks other work on its thread.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StepQuantum {
-    /// Remaining progress handler calls. There is one call every [`STEPS_PER_PROGRESS_CALL`] steps.
-    pub(crate) progress_calls: u32,
-    /// The time budget, measured from the first check.
-    pub(crate) time_budget: Duration,
-    /// When the time budget expires, or `None` before the first check.
-    pub(crate) expires_at: Option<Instant>,
-}
-
-/// Interrupts a read if it is canceled, its deadline passes, or its snapshot becomes too old (invariant D10).
-///
-/// SQLite's progress handler checks the limits every few hundred steps. No other thread interrupts the connection, so a
-/// cancellation that was meant for one query can never affect the next query. The handler is also where long queries
-/// yield to each other ([`scheduler::yield_if_expired`]).
-pub(crate) struct QueryMonitor {
-    state: Mutex<MonitorState>,
-    clock: MonotonicClock,
-}
-
-#[derive(Default)]
-struct MonitorState {
-    query_limits: QueryLimits,
-    reason: Option<InterruptReason>,
-}
-
-impl QueryCancelToken {
-    /// Creates a token that is not canceled.
-    pub fn new() -> Self {
-        Self::default()
-    }
-
-    /// Cancels the query. A running query stops at its next check of the token, which is usually within tens of
-    /// microseconds. If the query is blocked in its sink, it stops after the sink returns.
-    pub fn cancel(&self) {
-        self.is_canceled.store(true, Ordering::Release);
-    }
-
-    /// Returns whether [`Self::cancel`] has been called.
-    pub fn is_cancelled(&self) -> bool {
-        self.is_canceled.load(Ordering::Acquire)
-    }
-}
-
-impl QueryMonitor {
-    /// Installs a progress handler on `connection`, initially without limits.
-    pub(crate) fn install(connection: &mut Connection, clock: MonotonicClock) -> Result<Arc<Self>, Error> {
-        let monitor = Arc::new(Self {
-            state: Mutex::default(),
-            clock,
-        });
-        let shared = Arc::clone(&monitor);
-        connection
-            .progress_handler(STEPS_PER_PROGRESS_CALL, Some(move || shared.on_progress().is_some()))
-            .map_err(Error::sqlite("install the progress handler"))?;
-        Ok(monitor)
-    }
-
-    /// Sets the limits for subsequent statements.
-    pub(crate) fn set_limits(&self, query_limits: QueryLimits) {
-        *self.state.lock() = MonitorState {
-            query_limits,
-            reason: None,
-        };
-    }
-
-    /// Clears the limits and drops their cancellation token.
-    pub(crate) fn clear_limits(&self) {
-        self.set_limits(QueryLimits::default());
-    }
-
-    /// Handles a call from SQLite's progress handler. Returning `Some` interrupts the statement.
-    fn on_progress(&self) -> Option<InterruptReason> {
-        let mut state = self.state.lock();
-        if let Some(quantum) = &mut state.query_limits.quantum {
-            quantum.progress_calls = quantum.progress_calls.saturating_sub(1);
-        }
-        drop(state);
-        match self.check() {
-            // A limit may have been exceeded while the query was waiting for its next time slice.
-            None if scheduler::yield_if_expired() => self.check(),
-            reason => reason,
-        }
-    }
-
-    /// Returns whether the query is running inline, and therefore must not wait for anything.
-    pub(crate) fn is_inline(&self) -> bool {
-        self.state.lock().query_limits.quantum.is_some()
-    }
-
-    /// Returns the limit that has been exceeded, if any. Once a limit is exceeded, every call returns that limit until
-    /// the next [`Self::set_limits`].
-    pub(crate) fn check(&self) -> Option<InterruptReason> {
-        self.check_with(&*self.clock)
-    }
-
-    /// Like [`Self::check`], for a caller that has just read the clock.
-    fn check_at(&self, now: Instant) -> Option<InterruptReason> {
-        self.check_with(&|| now)
-    }
-
-    fn check_with(&self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
-        let mut state = self.state.lock();
-        if state.reason.is_none() {
-            state.reason = state.query_limits.find_exceeded_limit(clock);
-        }
-        state.reason
-    }
-
-    pub(crate) fn now(&self) -> Instant {
-        (self.clock)()
-    }
-}
-
-impl QueryLimits {
-    fn find_exceeded_limit(&mut self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
-        if self.cancel.as_ref().is_some_and(QueryCancelToken::is_cancelled) {
-            return Some(InterruptReason::Cancelled);
-        }
-        if self.quantum.is_some_and(|quantum| quantum.progress_calls == 0) {
-            return Some(InterruptReason::StepQuantum);
-        }
-        // Avoid reading the clock if no time limit is set.
-        if self.deadline.is_none() && self.age_limit.is_none() && self.quantum.is_none() {
-            return None;
-        }
-        let now = clock();
-        let has_passed = |limit: Option<Instant>| limit.is_some_and(|limit| now >= limit);
-        if has_passed(self.deadline) {
-            Some(InterruptReason::Deadline)
-        } else if has_passed(self.age_limit) {
-            Some(InterruptReason::SnapshotTooOld)
-        } else {
-            let quantum = self.quantum.as_mut()?;
-            (now >= *quantum.expires_at.get_or_insert(now + quantum.time_budget))
-                .then_some(InterruptReason::StepQuantum)
-        }
     }
 }
 

@@ -33,8 +33,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rustix::process::{getpid, getpriority_process, setpriority_process};
 
+use crate::clock::MonotonicClock;
 use crate::ffi;
-use crate::read::reader::MonotonicClock;
 
 #[cfg(test)]
 mod tests {

@@ -5,8 +5,9 @@ use std::path::Path;
 
 use command::Position;
 
-use super::{ReplicaState, StoredKey, StoredReply, StoredWindow};
+use super::ReplicaState;
 use crate::open::DatabaseOptions;
+use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 use crate::write::writer::DatabaseWriter;
 
 /// Returns the state stored in the version 1 fixture.

@@ -3,7 +3,7 @@
 //! There are two steps, so that the slow step can run before the load is in the Raft log. [`validate`] reads the whole
 //! file, and its result depends only on the file's content. `adopt` then adds this cluster's internal tables, which
 //! changes just a few pages. Neither step modifies the current database. The file arrives either directly
-//! ([`DatabaseUpload`]) or in chunks through the Raft log ([`LoadFiles`]).
+//! ([`DatabaseUpload`]) or in chunks through the Raft log ([`super::staging`]).
 //!
 //! ```text
 //!  upload ──write──► temporary file ──validate──► intact, with nothing that would stop a replica
@@ -18,36 +18,31 @@
 //! * After `adopt`, the file is durable. It is identical to the received file, except for the two header bytes that
 //!   select the journal mode. All other changes are in its WAL.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind};
-use std::num::NonZeroU64;
+use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use command::rows::CellRef;
-use parking_lot::Mutex;
 use rusqlite::types::Value;
 use rusqlite::{Connection, ErrorCode};
-use rustix::fs::{Advice, fadvise};
 
-use crate::check::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
+use crate::content_hash;
 use crate::disk::{self, IncrementalSync};
 use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::generations::PendingGeneration;
+use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
+use crate::limits;
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
 use crate::transfer::stream::{FORMAT_VERSIONS_OFFSET, JournalMode};
 use crate::transfer::strip;
+use crate::wal;
 use crate::write::writer::DatabaseWriter;
-use crate::{content_hash, limits, wal};
 
 #[cfg(test)]
 mod tests {
     mod load;
-    mod load_files;
 }
 
 /// The prefix that identifies a request body as a SQLite file.
@@ -173,7 +168,7 @@ pub fn validate(
     // Rows that violate a CHECK constraint are not corruption. The database's owner may have stored them deliberately.
     open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
     connection::use_placeholder_collations(&connection);
-    let checked = check::check_integrity(&connection, CheckDepth::Indexes, 1).map_err(|error| {
+    let checked = integrity::check_integrity(&connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {
                 Error::InvalidDatabase(format!("{}; {REPAIR_HINT}", error::sqlite_message(&error)))
@@ -390,267 +385,4 @@ fn classify_if_sqlite(error: Error) -> Error {
         Error::Sqlite { source, .. } => classify_error(source),
         other => other,
     }
-}
-
-/// File name prefix for loads in progress. It is followed by the load ID in hexadecimal.
-const STAGING_FILE_PREFIX: &str = "load-";
-
-const SELECT_LOADS: &str = "SELECT id, bytes, used FROM sqlite_quorlite_loads ORDER BY id";
-const UPSERT_LOAD: &str = "REPLACE INTO sqlite_quorlite_loads(id, bytes, used) VALUES(?1,?2,?3)";
-const DELETE_LOAD: &str = "DELETE FROM sqlite_quorlite_loads WHERE id=?1";
-
-/// A load in progress, as recorded in the database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StoredLoad {
-    /// The randomly generated load ID.
-    pub id: u64,
-    /// Number of bytes received.
-    pub bytes: u64,
-    /// The log index of the load's most recent chunk.
-    pub last_index: u64,
-}
-
-/// Tracking of loads in progress.
-impl DatabaseWriter {
-    /// Returns the loads in progress, including uncommitted changes from the current transaction.
-    pub fn loads(&self) -> Result<Vec<StoredLoad>, Error> {
-        let mut loads = Vec::new();
-        self.query_internal(SELECT_LOADS, &[], |row| {
-            if let [CellRef::Integer(id), CellRef::Integer(bytes), CellRef::Integer(used)] = *row {
-                loads.push(StoredLoad {
-                    id: id as u64,
-                    bytes: bytes as u64,
-                    last_index: used as u64,
-                });
-            }
-        })?;
-        Ok(loads)
-    }
-
-    /// Records the progress of a load in the current transaction.
-    pub fn save_load(&self, load: &StoredLoad) -> Result<(), Error> {
-        let values = [load.id, load.bytes, load.last_index].map(|number| CellRef::Integer(number as i64));
-        self.run_internal(UPSERT_LOAD, &values)
-    }
-
-    /// Deletes the record of a load in the current transaction.
-    pub fn delete_load(&self, id: u64) -> Result<(), Error> {
-        self.run_internal(DELETE_LOAD, &[CellRef::Integer(id as i64)])
-    }
-}
-
-/// The number of existing [`LoadFileGuard`]s for each load staging file. This is the number of handles to the file that
-/// are open outside the applier, the component that applies log entries.
-static OPEN_COUNTS: Mutex<BTreeMap<PathBuf, usize>> = Mutex::new(BTreeMap::new());
-
-/// Marks a load staging file as in use until this guard is dropped, so that the file is copied instead of hard-linked
-/// if it becomes the database in the meantime. [`LoadFiles`] explains why this is needed.
-#[derive(Debug)]
-pub struct LoadFileGuard {
-    path: PathBuf,
-}
-
-impl LoadFileGuard {
-    /// Marks the file at `path` as in use. Call this before opening the file. Blocks during [`with_exclusive_access`],
-    /// i.e. while any staging file is being installed as the database.
-    pub fn acquire(path: &Path) -> Self {
-        *OPEN_COUNTS.lock().entry(path.to_owned()).or_default() += 1;
-        Self { path: path.to_owned() }
-    }
-}
-
-impl Drop for LoadFileGuard {
-    fn drop(&mut self) {
-        let mut open_counts = OPEN_COUNTS.lock();
-        if let Some(count) = open_counts.get_mut(&self.path) {
-            *count -= 1;
-            if *count == 0 {
-                open_counts.remove(&self.path);
-            }
-        }
-    }
-}
-
-/// Calls `action` while preventing new [`LoadFileGuard`]s from being created. The argument passed to `action` is true
-/// if a guard for the file at `path` currently exists.
-pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> T {
-    let open_counts = OPEN_COUNTS.lock();
-    action(open_counts.contains_key(path))
-}
-
-/// The staging files in which a node collects the chunks of each load
-/// (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
-///
-/// This type owns all files named `db/load-…`, regardless of their content. The database records how many bytes of each
-/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than the
-/// recorded length, but never shorter.
-///
-/// A staging file normally becomes the database through a hard link, which is safe only if the file is not open
-/// anywhere else. Closing any descriptor for it would release the POSIX locks that SQLite holds in this process. All
-/// components other than the applier, which applies log entries, therefore mark the files that they open with a
-/// [`LoadFileGuard`].
-///
-/// Invariants:
-///
-/// * Writing a chunk is idempotent.
-/// * After [`LoadFiles::sync`], all earlier writes are durable, so the log entries that contained those chunks may be
-///   purged (invariant D6).
-#[derive(Debug)]
-pub struct LoadFiles {
-    dir: PathBuf,
-    /// Whether this instance belongs to the component that applies log entries. That component closes a file itself
-    /// before the file becomes the database, so it needs no [`LoadFileGuard`]s.
-    is_applier: bool,
-    /// The open files, by load ID.
-    files: BTreeMap<u64, OpenStagingFile>,
-}
-
-/// An open staging file.
-#[derive(Debug)]
-struct OpenStagingFile {
-    // Declared before `_guard`, so that it is closed first.
-    file: File,
-    is_synced: bool,
-    _guard: Option<LoadFileGuard>,
-}
-
-impl LoadFiles {
-    /// Creates the instance that the log applier uses to manage the staging files in the existing directory `dir`.
-    pub fn new(dir: &Path) -> Self {
-        Self {
-            dir: dir.to_owned(),
-            is_applier: true,
-            files: BTreeMap::new(),
-        }
-    }
-
-    /// Like [`Self::new`], but for use outside the log applier. Each file that this instance opens is marked as in use
-    /// with a [`LoadFileGuard`].
-    pub fn with_guards(dir: &Path) -> Self {
-        Self {
-            is_applier: false,
-            ..Self::new(dir)
-        }
-    }
-
-    /// Closes the file for `load`, e.g. before the file becomes the database.
-    pub fn close(&mut self, load: u64) {
-        self.files.remove(&load);
-    }
-
-    /// Returns the path of the file for `load`, which may not exist.
-    pub fn path(&self, load: u64) -> PathBuf {
-        staging_path(&self.dir, load)
-    }
-
-    /// Returns whether there are no staging files.
-    pub fn is_empty(&self) -> Result<bool, Error> {
-        Ok(self.list()?.is_empty())
-    }
-
-    /// Writes a chunk at `offset`, without making it durable.
-    ///
-    /// # Errors
-    ///
-    /// After an [`Error::Io`], the node must stop.
-    pub fn write(&mut self, load: u64, offset: u64, chunk: &[u8]) -> Result<(), Error> {
-        let path = self.path(load);
-        let written = self.open_staging_file(load).and_then(|open| {
-            open.is_synced = false;
-            disk::write_at(&open.file, &path, offset, chunk)?;
-            // Start writeback now, so that the next fsync is faster.
-            start_writeback(&open.file, offset, chunk.len());
-            Ok(())
-        });
-        written.map_err(Error::io(format!("write {}", path.display())))
-    }
-
-    /// Makes all earlier writes to the open staging files durable.
-    ///
-    /// # Errors
-    ///
-    /// After an [`Error::Io`], the fsync must not be retried (invariant D5).
-    pub fn sync(&mut self) -> Result<(), Error> {
-        let dirty = self.files.iter_mut().filter(|(_, open)| !open.is_synced);
-        let mut last_synced_path = None;
-        for (load, open) in dirty {
-            let path = staging_path(&self.dir, *load);
-            disk::sync_with(&path, || open.file.sync_all()).map_err(Error::io("fsync a load staging file"))?;
-            open.is_synced = true;
-            last_synced_path = Some(path);
-        }
-        let Some(path) = last_synced_path else { return Ok(()) };
-        disk::sync_parent_dir(&path, disk::injector_for(&path).as_deref())
-            .map_err(Error::io("fsync the directory of the load staging files"))
-    }
-
-    /// Deletes the file for `load`, if it exists.
-    pub fn remove(&mut self, load: u64) -> Result<(), Error> {
-        self.close(load);
-        let path = self.path(load);
-        let mut removed = Ok(());
-        let remove = || {
-            removed = disk::remove_if_exists(&path);
-            Ok(())
-        };
-        disk::with_faults(disk::injector_for(&path).as_deref(), |it| it.on_delete(&path), remove)
-            .map_err(Error::io(format!("remove {}", path.display())))?;
-        removed
-    }
-
-    /// Returns the IDs of the loads that have a staging file.
-    pub fn list(&self) -> Result<Vec<u64>, Error> {
-        let what = || format!("list {}", self.dir.display());
-        let mut loads = Vec::new();
-        for entry in fs::read_dir(&self.dir).map_err(Error::io(what()))? {
-            let name = entry.map_err(Error::io(what()))?.file_name();
-            loads.extend(parse_load_id(&name.to_string_lossy()));
-        }
-        Ok(loads)
-    }
-
-    /// Returns the file for `load`, opening or creating it if necessary.
-    fn open_staging_file(&mut self, load: u64) -> io::Result<&mut OpenStagingFile> {
-        let path = self.path(load);
-        Ok(match self.files.entry(load) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(OpenStagingFile {
-                _guard: (!self.is_applier).then(|| LoadFileGuard::acquire(&path)),
-                file: disk::open_file(&path, OpenOptions::new().create(true).truncate(false).write(true))?,
-                is_synced: false,
-            }),
-        })
-    }
-}
-
-/// Returns the path of the file for `load` in `dir`. The file may not exist.
-pub fn staging_path(dir: &Path, load: u64) -> PathBuf {
-    dir.join(format!("{STAGING_FILE_PREFIX}{load:016x}"))
-}
-
-/// Returns the load ID in a staging file's name, or `None` for any other file.
-pub fn parse_load_id(name: &str) -> Option<u64> {
-    u64::from_str_radix(name.strip_prefix(STAGING_FILE_PREFIX)?, 16).ok()
-}
-
-/// Reads the loads in progress from a snapshot.
-pub(crate) fn read_loads(snapshot: &Connection) -> Result<Vec<StoredLoad>, Error> {
-    let read = || -> rusqlite::Result<Vec<StoredLoad>> {
-        let mut statement = snapshot.prepare(SELECT_LOADS)?;
-        let loads = statement.query_map([], |row| {
-            Ok(StoredLoad {
-                id: row.get::<_, i64>(0)? as u64,
-                bytes: row.get::<_, i64>(1)? as u64,
-                last_index: row.get::<_, i64>(2)? as u64,
-            })
-        });
-        loads?.collect()
-    };
-    read().map_err(Error::sqlite("read the loads in progress"))
-}
-
-/// Advises the operating system to start writing this range to disk.
-fn start_writeback(file: &File, offset: u64, length: usize) {
-    // This call is only a hint, so its result is ignored. The next fsync writes any data that is still dirty.
-    let _ = fadvise(file, offset, NonZeroU64::new(length as u64), Advice::DontNeed);
 }

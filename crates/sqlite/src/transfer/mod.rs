@@ -2,5 +2,6 @@
 
 pub(crate) mod dump;
 pub mod load;
+pub mod staging;
 pub(crate) mod stream;
 pub(crate) mod strip;

@@ -26,24 +26,21 @@ use std::fs::File;
 use std::io::{Read, Seek, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use command::Position;
-use command::rows::CellRef;
-use rusqlite::Connection;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::check::{self, CheckDepth};
+use crate::clock::MonotonicClock;
 use crate::disk::{self, IncrementalSync, ScratchDir, TemporaryFile, create_unlinked_file};
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::generations::{Generation, PendingGeneration};
+use crate::integrity::{self, CheckDepth};
 use crate::open::{self, DatabaseOptions};
-use crate::read::reader::{self, InterruptReason, MonotonicClock, QueryCancelToken, QueryLimits, QueryMonitor};
+use crate::read::monitor::QueryCancelToken;
+use crate::read::snapshot::{SnapshotGuard, SnapshotLimits, read_page};
 use crate::system_tables::{self, ReplicaState};
-use crate::transfer::load::{self, LoadFileGuard, StoredLoad};
+use crate::transfer::staging::{self, LoadFileGuard, StoredLoad};
 use crate::transfer::strip::{self, StrippedPages};
 
 #[cfg(test)]
@@ -55,8 +52,6 @@ pub(crate) const FORMAT_VERSIONS_OFFSET: usize = 18;
 /// Offset of SQLite's lock byte. SQLite never stores data in the page that contains this byte, and `sqlite_dbpage`
 /// returns zeros for that page regardless of the file's content.
 const LOCK_BYTE_OFFSET: u64 = 1 << 30;
-
-const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 
 /// VM steps between cancellation checks during a VACUUM.
 const STEPS_PER_CANCEL_CHECK: i32 = 10_000;
@@ -138,8 +133,8 @@ impl DatabaseStream {
         let snapshot_guard = SnapshotGuard::take(generation, options, clock, limits)?;
         let page_count = strip::query_number(snapshot_guard.connection(), "PRAGMA page_count")?;
         let mut pending_loads = Vec::new();
-        for load in load::read_loads(snapshot_guard.connection())? {
-            let path = load::staging_path(generation.db_dir(), load.id);
+        for load in staging::read_loads(snapshot_guard.connection())? {
+            let path = staging::staging_path(generation.db_dir(), load.id);
             let _guard = LoadFileGuard::acquire(&path);
             let file = File::open(&path).map_err(Error::io(format!("open {}", path.display())))?;
             pending_loads.push(PendingLoad { load, file, _guard });
@@ -490,20 +485,6 @@ impl PageReader {
     }
 }
 
-/// Reads page `number` of the database as `connection` sees it.
-pub(crate) fn read_page(connection: &CachedConnection, number: u64, page: &mut Vec<u8>) -> Result<(), SqlError> {
-    page.clear();
-    system_tables::for_each_row(connection, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
-        if let [CellRef::Blob(bytes)] = row {
-            page.extend_from_slice(bytes);
-        }
-    })?;
-    if page.is_empty() {
-        return Err(SqlError::new(format!("page {number} is missing")));
-    }
-    Ok(())
-}
-
 /// A database that is being received.
 pub struct DatabaseReceiver {
     pending: PendingGeneration,
@@ -587,7 +568,7 @@ impl DatabaseReceiver {
 fn verify_database(database: &Path, position: Option<Position>, options: &DatabaseOptions) -> Result<(), Error> {
     let connection = open::open_reader(database, options)?;
     connection::use_placeholder_collations(&connection);
-    let checked = check::check_integrity(&connection, CheckDepth::Pages, 1)
+    let checked = integrity::check_integrity(&connection, CheckDepth::Pages, 1)
         .map_err(Error::sqlite("check a received database"))?;
     if let Some(problem) = checked.corruption.into_iter().next() {
         return Err(Error::Transfer(problem));
@@ -602,181 +583,4 @@ fn verify_database(database: &Path, position: Option<Position>, options: &Databa
         )));
     }
     Ok(())
-}
-
-/// Size of a snapshot connection's prepared statement cache. It can be small, because very few statements are reused.
-const CACHED_STATEMENTS_MAX: usize = 2;
-
-/// Limits on how long a snapshot stays open.
-#[derive(Clone, Debug)]
-pub struct SnapshotLimits {
-    /// The maximum age of the snapshot.
-    pub age_max: Duration,
-    /// Cancels the work that uses the snapshot.
-    pub cancel: QueryCancelToken,
-}
-
-/// A long-lived database snapshot for streaming, dumping or hashing while the writer continues.
-///
-/// The snapshot is a read transaction on a dedicated connection. It prevents the WAL from restarting, so it has a
-/// maximum age (invariant D10).
-///
-/// Pages that are not in the WAL can be read in bulk directly from the database file ([`SnapshotGuard::read_file`]).
-/// They match the snapshot despite concurrent writes and checkpoints, for these reasons:
-///
-/// * SQLite itself reads a page from the file if none of the WAL frames visible to the snapshot contains that page. It
-///   is therefore enough to know which pages are in those frames. [`SnapshotGuard::pages_in_wal`] returns a superset of
-///   those pages.
-/// * A snapshot that uses the WAL locks one of the WAL index's read marks, at or before the snapshot's last frame. A
-///   checkpoint copies nothing beyond the lowest locked mark (`walCheckpoint`), so it writes only pages from the
-///   snapshot's own frames. The checkpoint truncates the database file only if it copies up to the last commit, which
-///   must then be the snapshot's commit. Restarting the WAL requires an exclusive lock on all such marks
-///   (`walRestartLog`), so the frames and their numbers remain valid.
-/// * A snapshot that needs nothing from the WAL locks read mark 0 instead. A checkpoint needs an exclusive lock on that
-///   mark to copy anything, so the whole file matches the snapshot. A page that is wrongly assumed to be in the WAL is
-///   merely read more slowly.
-/// * Frames that were checkpointed before the snapshot was taken can be ignored. This matters because they can make up
-///   all of a long WAL. The number of such frames is known if the WAL index was the same before and after taking the
-///   snapshot. Otherwise all frames must be considered: a later checkpoint may have skipped the page in an early frame,
-///   because the database no longer has that page or because a later frame contains it.
-///
-/// Source: <https://sqlite.org/walformat.html#wal_locks>, and the functions in SQLite's `wal.c` named above.
-pub(crate) struct SnapshotGuard {
-    cached_connection: CachedConnection,
-    monitor: Arc<QueryMonitor>,
-    state: ReplicaState,
-    age_max: Duration,
-    /// The time at which the snapshot reaches half of `age_max`.
-    half_expired_at: Option<Instant>,
-    /// Number of WAL frames that are known to have been checkpointed before the snapshot was taken.
-    checkpointed_frames: u32,
-    /// Prevents the database's directory from being deleted.
-    _generation: Generation,
-}
-
-impl SnapshotGuard {
-    /// Takes a snapshot. It includes every entry that was applied before this call, and none that is applied after it
-    /// returns.
-    pub(crate) fn take(
-        generation: &Generation,
-        options: &DatabaseOptions,
-        clock: MonotonicClock,
-        limits: SnapshotLimits,
-    ) -> Result<Self, Error> {
-        let mut connection = open::open_reader(&generation.database(), options)?;
-        connection::use_placeholder_collations(&connection);
-        let monitor = QueryMonitor::install(&mut connection, clock)?;
-        let before = connection::wal_state(&connection);
-        let now = monitor.now();
-        monitor.set_limits(QueryLimits {
-            cancel: Some(limits.cancel),
-            age_limit: now.checked_add(limits.age_max),
-            ..QueryLimits::default()
-        });
-        connection
-            .execute_batch("BEGIN")
-            .map_err(Error::sqlite("begin a read transaction"))?;
-        // BEGIN does not take a snapshot, but this first read does. `state` therefore describes exactly the content of
-        // the snapshot.
-        let state = system_tables::read_state(&connection)?;
-        let unchanged = before.filter(|_| before == connection::wal_state(&connection));
-        Ok(Self {
-            cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
-            monitor,
-            state,
-            age_max: limits.age_max,
-            half_expired_at: now.checked_add(limits.age_max / 2),
-            checkpointed_frames: unchanged.map_or(0, |wal| wal.backfilled()),
-            _generation: generation.clone(),
-        })
-    }
-
-    /// Returns the replica state stored in this snapshot.
-    pub(crate) fn state(&self) -> &ReplicaState {
-        &self.state
-    }
-
-    pub(crate) fn cached_connection(&self) -> &CachedConnection {
-        &self.cached_connection
-    }
-
-    pub(crate) fn connection(&self) -> &Connection {
-        self.cached_connection.connection()
-    }
-
-    /// Returns the pages that must not be read directly from the database file, or `None` if they are unknown. The list
-    /// is unsorted, and may contain duplicates and extra pages.
-    pub(crate) fn pages_in_wal(&self) -> Option<Vec<u32>> {
-        let wal = connection::wal_state(self.connection())?;
-        connection::pages_in_wal(self.connection(), self.checkpointed_frames..wal.frames())
-    }
-
-    /// Returns the current number of WAL frames, or `None` if it is unknown. The number only grows while the snapshot
-    /// prevents the WAL from restarting.
-    fn wal_frames(&self) -> Option<u32> {
-        connection::wal_state(self.connection()).map(|wal| wal.frames())
-    }
-
-    /// Returns whether the snapshot has reached half of its maximum age.
-    fn is_half_expired(&self) -> bool {
-        self.half_expired_at
-            .is_some_and(|half_expired_at| self.monitor.now() >= half_expired_at)
-    }
-
-    /// Fills `buffer` directly from the database file. Returns `false` if the read was incomplete; reading through
-    /// SQLite then yields the data or the error.
-    fn read_file(&self, offset: u64, buffer: &mut [u8]) -> bool {
-        // An error inside SQLite may have ended the transaction, in which case the file may no longer match the
-        // snapshot.
-        !self.connection().is_autocommit() && connection::read_database_file(self.connection(), offset, buffer)
-    }
-
-    /// Runs an internal statement with at most one parameter, and passes each row to `visit`.
-    pub(crate) fn for_each_row<E: From<SqlError>>(
-        &self,
-        sql: &str,
-        parameter: Option<&str>,
-        mut visit: impl FnMut(&[CellRef<'_>]) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let (Some(mut statement), _) = self.cached_connection.prepare(sql)? else {
-            return Ok(());
-        };
-        statement.exclude_from_cache();
-        let mut execution = statement.begin();
-        if let Some(text) = parameter {
-            execution.bind(1, CellRef::Text(text.as_bytes()))?;
-        }
-        while execution.step()? == StepStatus::Row {
-            visit(execution.row()?)?;
-        }
-        Ok(())
-    }
-
-    /// Checks that the snapshot may still be used.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Interrupted`] if it was canceled, and [`Error::SnapshotExpired`] if it has exceeded its maximum
-    /// age.
-    pub(crate) fn check_limits(&self) -> Result<(), Error> {
-        match self.monitor.check() {
-            None => Ok(()),
-            Some(InterruptReason::Cancelled) => Err(Error::Interrupted),
-            Some(InterruptReason::SnapshotTooOld | InterruptReason::Deadline | InterruptReason::StepQuantum) => {
-                Err(Error::SnapshotExpired { age_max: self.age_max })
-            }
-        }
-    }
-
-    /// Converts a SQLite `error` into an [`Error`]. Cancellation and expiry of the snapshot take precedence, since they
-    /// may have caused the SQLite error.
-    pub(crate) fn convert_error(&self, error: SqlError) -> Error {
-        match self.check_limits() {
-            Err(limit_error) => limit_error,
-            Ok(()) => reader::node_failure(&error).unwrap_or_else(|| Error::NodeFailure {
-                what: "read a snapshot".to_owned(),
-                message: error.message,
-            }),
-        }
-    }
 }

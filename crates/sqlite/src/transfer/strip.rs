@@ -31,8 +31,7 @@ use crate::disk::ScratchDir;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError};
 use crate::open::{self, DatabaseOptions};
-use crate::system_tables;
-use crate::transfer::stream::{self, SnapshotGuard};
+use crate::read::snapshot::{self, SnapshotGuard};
 use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, read_u32_be};
 
 #[cfg(test)]
@@ -160,7 +159,7 @@ fn copy_pages(snapshot_guard: &SnapshotGuard, path: &Path, page_size: u64) -> Re
     let mut page = Vec::new();
     for number in required {
         snapshot_guard.check_limits()?;
-        stream::read_page(snapshot_guard.cached_connection(), number, &mut page)
+        snapshot::read_page(snapshot_guard.cached_connection(), number, &mut page)
             .map_err(|error| snapshot_guard.convert_error(error))?;
         file.write_all_at(&page, (number - 1) * page_size).map_err(failed)?;
     }
@@ -171,14 +170,14 @@ fn copy_pages(snapshot_guard: &SnapshotGuard, path: &Path, page_size: u64) -> Re
 fn list_required_pages(snapshot_guard: &SnapshotGuard) -> Result<BTreeSet<u64>, SqlError> {
     let connection = snapshot_guard.cached_connection();
     let mut names = Vec::new();
-    system_tables::for_each_row(connection, SELECT_B_TREES, &[], |row| {
+    connection.for_each_row(SELECT_B_TREES, &[], |row| {
         if let [CellRef::Text(name)] = row {
             names.push(name.to_vec());
         }
     })?;
     let mut pages = BTreeSet::new();
     for name in names {
-        system_tables::for_each_row(connection, SELECT_B_TREE_PAGES, &[CellRef::Text(&name)], |row| {
+        connection.for_each_row(SELECT_B_TREE_PAGES, &[CellRef::Text(&name)], |row| {
             if let [CellRef::Integer(number)] = row {
                 pages.insert(*number as u64);
             }
@@ -186,10 +185,10 @@ fn list_required_pages(snapshot_guard: &SnapshotGuard) -> Result<BTreeSet<u64>, 
     }
     // Freeing pages updates the freelist, so include its chain of trunk pages.
     let mut page = Vec::new();
-    stream::read_page(connection, 1, &mut page)?;
+    snapshot::read_page(connection, 1, &mut page)?;
     let mut trunk = u64::from(read_u32_be(&page, FREELIST_OFFSET));
     while trunk > 0 && pages.insert(trunk) {
-        stream::read_page(connection, trunk, &mut page)?;
+        snapshot::read_page(connection, trunk, &mut page)?;
         trunk = u64::from(read_u32_be(&page, 0));
     }
     Ok(pages)

@@ -33,9 +33,9 @@ use sql::unquoted;
 
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::system_tables;
-use crate::transfer::dump::quote_identifier;
-use crate::write::engine::{Engine, StatementFlags};
+use crate::identifier::{self, quote_identifier};
+use crate::write::context::StatementFlags;
+use crate::write::engine::Engine;
 
 #[cfg(test)]
 mod tests;
@@ -295,13 +295,13 @@ impl<'e, 'c> Table<'e, 'c> {
         }
         let mut found = None;
         engine.with_internal("read the schema", |connection| {
-            system_tables::for_each_row(connection, SELECT_TABLE_SQL, &[CellRef::Text(name.as_bytes())], |row| {
+            connection.for_each_row(SELECT_TABLE_SQL, &[CellRef::Text(name.as_bytes())], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     found = Some((name.to_vec(), String::from_utf8_lossy(sql).into_owned()));
                 }
             })
         })?;
-        let is_protected = system_tables::is_system_table(name) || system_tables::is_application_table(name);
+        let is_protected = identifier::is_system_table(name) || identifier::is_application_table(name);
         let found = found.filter(|_| !is_protected);
         let (unquoted_name, text) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
         Ok(Self {
@@ -327,7 +327,7 @@ impl<'e, 'c> Table<'e, 'c> {
         let mut column = None;
         let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(name.as_bytes())];
         self.engine.with_internal("read the column", |connection| {
-            system_tables::for_each_row(connection, SELECT_COLUMN_PROPERTIES, &values, |row| {
+            connection.for_each_row(SELECT_COLUMN_PROPERTIES, &values, |row| {
                 if let [
                     CellRef::Text(declared_type),
                     CellRef::Integer(is_not_null),
@@ -361,7 +361,7 @@ impl<'e, 'c> Table<'e, 'c> {
         let sql = format!("SELECT 1 FROM {} NOT INDEXED WHERE {predicate} LIMIT 1", self.name);
         let mut is_found = false;
         self.engine
-            .without_authorizer(|connection| system_tables::for_each_row(connection, &sql, &[], |_| is_found = true))?;
+            .without_authorizer(|connection| connection.for_each_row(&sql, &[], |_| is_found = true))?;
         Ok(is_found)
     }
 
@@ -382,7 +382,7 @@ impl<'e, 'c> Table<'e, 'c> {
 
     fn execute(&self, sql: &str) -> Result<(), SqlError> {
         self.engine
-            .without_authorizer(|connection| system_tables::run_statement(connection, sql, &[]))
+            .without_authorizer(|connection| connection.run_statement(sql, &[]))
     }
 
     /// Validates the rows against the table's types and its NOT NULL and CHECK constraints with `PRAGMA quick_check`.
@@ -390,16 +390,11 @@ impl<'e, 'c> Table<'e, 'c> {
     fn validate_rows(&self) -> Result<(), AlterError> {
         let mut violation = None;
         self.engine.with_internal("check the rows", |connection| {
-            system_tables::for_each_row(
-                connection,
-                SELECT_FIRST_VIOLATION,
-                &[CellRef::Text(&self.unquoted_name)],
-                |row| {
-                    if let [CellRef::Text(text)] = row {
-                        violation = Some(String::from_utf8_lossy(text).into_owned());
-                    }
-                },
-            )
+            connection.for_each_row(SELECT_FIRST_VIOLATION, &[CellRef::Text(&self.unquoted_name)], |row| {
+                if let [CellRef::Text(text)] = row {
+                    violation = Some(String::from_utf8_lossy(text).into_owned());
+                }
+            })
         })?;
         match violation {
             None => Ok(()),

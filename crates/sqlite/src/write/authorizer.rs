@@ -10,15 +10,15 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::request::SessionContext;
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
-pub(crate) use sql::Setting;
+use sql::Setting;
 
+use crate::identifier;
 use crate::limits::{self, AllowedOn};
 use crate::opened_tables::OpenedTables;
 use crate::system_tables;
-use crate::write::engine::{StatementFlags, WriterContext};
+use crate::write::context::{StatementFlags, WriterContext};
 
 #[cfg(test)]
 mod tests;
@@ -51,8 +51,6 @@ const ALTER_TABLE_PRAGMA: &str = "quick_check";
 /// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
 /// already denied at prepare time.
 const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
-/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
-pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
@@ -223,7 +221,7 @@ fn check_application_tables(
     action: &AuthAction<'_>,
     is_vacuuming: bool,
 ) -> Result<(), &'static str> {
-    if affected_table(action).is_some_and(system_tables::is_application_table) {
+    if affected_table(action).is_some_and(identifier::is_application_table) {
         context.add_flags(StatementFlags::APPLICATION_TABLES);
         if !is_vacuuming && !context.allows_application_tables.load(Relaxed) {
             return Err(system_tables::APPLICATION_TABLES_ERROR);
@@ -233,7 +231,7 @@ fn check_application_tables(
 }
 
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
-    if system_tables::is_system_table(table) {
+    if identifier::is_system_table(table) {
         let is_vacuum_copy = request.database_name.is_some_and(|name| name.starts_with("vacuum_"));
         return if is_vacuum_copy && context.is_vacuuming.load(Relaxed) {
             Ok(())
@@ -274,12 +272,12 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
     context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL));
-    if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
+    if identifier::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
     if context.is_preparing.load(Relaxed) {
         context.add_flags(StatementFlags::DROP_TABLE);
-        context.dropped_table.set_table(table);
+        context.callbacks.dropped_table.set_table(table);
     }
     Authorization::Allow
 }
@@ -319,7 +317,7 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
 }
 
 fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<(), &'static str> {
-    if system_tables::is_system_table(table) && !context.is_vacuuming.load(Relaxed) {
+    if identifier::is_system_table(table) && !context.is_vacuuming.load(Relaxed) {
         return Err(RESERVED_TABLE_MESSAGE);
     }
     if let Some(name) = strip_prefix_ignore_case(table, "pragma_") {
@@ -330,7 +328,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
             return Err(reason);
         }
     }
-    if !system_tables::is_system_table(table) && limits::table_allowed_on(table) != AllowedOn::Both {
+    if !identifier::is_system_table(table) && limits::table_allowed_on(table) != AllowedOn::Both {
         return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
@@ -535,36 +533,5 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
             Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
-    }
-}
-
-/// A bit set of enabled [`Setting`]s.
-///
-/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
-/// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
-/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
-/// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct EnabledSettings(pub(crate) u8);
-
-impl EnabledSettings {
-    /// Returns whether `setting` is enabled.
-    pub(crate) fn has(self, setting: Setting) -> bool {
-        self.0 & 1 << setting as u8 != 0
-    }
-
-    /// Returns a copy with the settings that `session` has overridden.
-    pub(crate) fn overridden_by(self, session: &SessionContext) -> Self {
-        Setting::ALL.into_iter().fold(self, |settings, setting| {
-            session
-                .setting(setting.bit())
-                .map_or(settings, |on| settings.with(setting, on))
-        })
-    }
-
-    /// Returns a copy with `setting` enabled or disabled.
-    pub(crate) fn with(self, setting: Setting, on: bool) -> Self {
-        let bit = 1 << setting as u8;
-        Self(if on { self.0 | bit } else { self.0 & !bit })
     }
 }

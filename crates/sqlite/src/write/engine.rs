@@ -7,33 +7,26 @@
 //! statement's result. A disk error happens on only one node, and recording it as a result would make the replicas
 //! diverge. Such an error is a *node failure*, which stops the node from applying entries. Many functions in `write`
 //! therefore return a nested `Result`: the outer error is a node failure, and the inner error belongs to the statement.
-//!
-//! | Type | Purpose |
-//! | --- | --- |
-//! | [`Engine`] | prepares user statements and runs internal statements |
-//! | [`WriterContext`] | state shared between the engine and SQLite's callbacks |
-//! | [`StatementFlags`] | properties of a statement, collected by the authorizer |
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU32};
 
-use chacha20::ChaCha8Rng;
-use chacha20::rand_core::{Rng, SeedableRng};
 use command::rows::CellRef;
-use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
+use sql::Setting;
 
-use crate::check::{self, CheckDepth};
+use crate::disk;
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
-use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
+use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
+use crate::identifier;
+use crate::integrity::{self, CheckDepth};
+use crate::limits;
+use crate::open::{self, SQLITE_LENGTH_MAX};
 use crate::opened_tables::TableNames;
-use crate::write::authorizer::{self, EnabledSettings, Setting};
-use crate::write::changes::RowChanges;
-use crate::write::interrupt::Interrupt;
-use crate::{disk, limits, system_tables};
+use crate::system_tables;
+use crate::write::authorizer;
+use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
@@ -53,9 +46,6 @@ const LIKE_IN_SCHEMA_MESSAGE: &str =
     "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
 const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
-
-/// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
-const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
 /// `CREATE TABLE` statements by table name.
 pub(crate) type TableDefinitions = BTreeMap<String, String>;
@@ -97,7 +87,7 @@ impl<'a> Engine<'a> {
             return Ok((None, flags, tail));
         };
         let flags = match statement.tag() {
-            Some(system_tables::INTERNAL_STATEMENT_TAG) => {
+            Some(INTERNAL_STATEMENT_TAG) => {
                 // This SQL was cached as an internal statement, so the authorizer never checked it. Prepare it again.
                 drop(statement);
                 self.cached_connection.clear_cache();
@@ -151,15 +141,14 @@ impl<'a> Engine<'a> {
     /// Like [`Self::run_internal`], but binds `values` to the statement's parameters.
     pub(crate) fn run_internal_with_values(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
         self.with_internal(format_args!("run `{sql}`"), |cached_connection| {
-            system_tables::run_statement(cached_connection, sql, values)
+            cached_connection.run_statement(sql, values)
         })
     }
 
     /// Runs an internal statement that can fail because of earlier user statements, e.g. COMMIT. The outer error is a
     /// node failure, and the inner error is the statement's error.
     pub(crate) fn try_run_internal(&self, sql: &'static str) -> Result<Result<(), SqlError>, Error> {
-        let result =
-            self.without_authorizer(|cached_connection| system_tables::run_statement(cached_connection, sql, &[]));
+        let result = self.without_authorizer(|cached_connection| cached_connection.run_statement(sql, &[]));
         if let Err(error) = &result {
             self.check_node_failure(error)?;
         }
@@ -212,7 +201,7 @@ impl<'a> Engine<'a> {
         };
         let mut tables = TableDefinitions::new();
         self.with_internal("read the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, sql, &[], |row| {
+            cached_connection.for_each_row(sql, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
                     tables.insert(text(name), text(sql));
@@ -329,7 +318,7 @@ impl<'a> Engine<'a> {
         let temp_query = self.has_temp_database().then_some(SELECT_TEMP_DEFINITIONS_WITH_LIKE);
         for query in temp_query.into_iter().chain([SELECT_DEFINITIONS_WITH_LIKE]) {
             self.with_internal("read the schema", |cached_connection| {
-                system_tables::for_each_row(cached_connection, query, &[], |row| {
+                cached_connection.for_each_row(query, &[], |row| {
                     if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
                         let definition = String::from_utf8_lossy(definition);
                         let has = |word| sql::contains_word(&definition, word);
@@ -386,15 +375,14 @@ impl<'a> Engine<'a> {
     /// SQLite normally connects a virtual table on first use. The table's module prepares its own statements at that
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
-        self.context.row_changes.invalidate_columns();
+        self.context.callbacks.row_changes.invalidate_columns();
         *self.context.protected_tables.lock() = self.with_internal("read the schema", |cached_connection| {
-            let is_protected =
-                |name: &str| system_tables::is_system_table(name) || system_tables::is_application_table(name);
-            TableNames::load(cached_connection, is_protected, &authorizer::MODULE_PRAGMA_TABLES)
+            let is_protected = |name: &str| identifier::is_system_table(name) || identifier::is_application_table(name);
+            TableNames::load(cached_connection, is_protected, &MODULE_PRAGMA_TABLES)
         })?;
         let mut found = VirtualTables::default();
         self.with_internal("read the schema", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_VIRTUAL_TABLES, &[], |row| {
+            cached_connection.for_each_row(SELECT_VIRTUAL_TABLES, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
                     found.definitions.insert(text(name), text(sql));
@@ -408,9 +396,7 @@ impl<'a> Engine<'a> {
             .store(needs_own_transaction, Relaxed);
         let mut has_deferred_foreign_keys = false;
         self.with_internal("read the foreign keys", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_DEFERRED_FOREIGN_KEY, &[], |_| {
-                has_deferred_foreign_keys = true
-            })
+            cached_connection.for_each_row(SELECT_DEFERRED_FOREIGN_KEY, &[], |_| has_deferred_foreign_keys = true)
         })?;
         self.context
             .has_deferred_foreign_keys
@@ -427,7 +413,7 @@ impl<'a> Engine<'a> {
         });
         if !found.definitions.is_empty() {
             self.with_internal("read the names of tables", |cached_connection| {
-                system_tables::for_each_row(cached_connection, SELECT_TABLE_NAMES, &[], |row| {
+                cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         let name = String::from_utf8_lossy(name);
                         if found.may_be_shadow_table(&name) {
@@ -443,7 +429,7 @@ impl<'a> Engine<'a> {
         if !found.shadow_candidates.is_empty() {
             // This query expands every view in the schema and can take 100 ms, so it runs only when needed.
             self.with_internal("read the shadow tables", |cached_connection| {
-                system_tables::for_each_row(cached_connection, SELECT_SHADOW_TABLES, &[], |row| {
+                cached_connection.for_each_row(SELECT_SHADOW_TABLES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         found.shadow_tables.insert(String::from_utf8_lossy(name).into_owned());
                     }
@@ -459,7 +445,7 @@ impl<'a> Engine<'a> {
     pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
         let mut found = false;
         self.with_internal("read the foreign keys", |cached_connection| {
-            system_tables::for_each_row(cached_connection, SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
+            cached_connection.for_each_row(SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
         })?;
         Ok(found)
     }
@@ -502,9 +488,7 @@ impl<'a> Engine<'a> {
     /// that treats zero as "not updated during this statement", and in that case returns the replicated value in
     /// `WriterContext::changes`.
     pub(crate) fn reset_change_count(&self) -> Result<(), SqlError> {
-        self.without_authorizer(|cached_connection| {
-            system_tables::run_statement(cached_connection, RESET_CHANGES_SQL, &[])
-        })
+        self.without_authorizer(|cached_connection| cached_connection.run_statement(RESET_CHANGES_SQL, &[]))
     }
 
     /// Raises the length limits for values and SQL to SQLite's maximum until the guard is dropped. Values loaded from a
@@ -553,7 +537,7 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Fails if the VFS or the allocator recorded a failure, the database is corrupt, or another process has locked the
-    /// database. Returns [`Error::Interrupted`] after an [`Interrupt`], whatever SQLite has reported.
+    /// database. Returns [`Error::Interrupted`] after an interrupt, whatever SQLite has reported.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
         if self.context.interrupt.is_requested() {
@@ -579,7 +563,7 @@ impl<'a> Engine<'a> {
     /// replica then returns that error, so it is an ordinary result.
     fn confirm_corruption(&self, error: &SqlError) -> Result<(), Error> {
         let checked = self.without_authorizer(|cached_connection| {
-            check::check_integrity(cached_connection.connection(), CheckDepth::Indexes, 1)
+            integrity::check_integrity(cached_connection.connection(), CheckDepth::Indexes, 1)
         });
         let corruption = checked.map(|checked| checked.corruption);
         match corruption {
@@ -602,361 +586,5 @@ impl Drop for LengthLimitGuard<'_> {
     fn drop(&mut self) {
         // Cannot fail, because SQLite accepted these limits before.
         let _ = open::set_length_limits(self.connection, self.previous_limits);
-    }
-}
-
-/// The virtual tables in the schema. All names and definitions are lowercase.
-#[derive(Default)]
-struct VirtualTables {
-    /// `CREATE VIRTUAL TABLE` statements by table name.
-    definitions: BTreeMap<String, String>,
-    /// Tables whose names suggest that they are shadow tables, e.g. `notes_data` for `notes`.
-    shadow_candidates: BTreeSet<String>,
-    /// Tables that SQLite confirms to be shadow tables.
-    shadow_tables: BTreeSet<String>,
-}
-
-impl VirtualTables {
-    /// Returns whether `table` starts with the name of a virtual table followed by an underscore.
-    fn may_be_shadow_table(&self, table: &str) -> bool {
-        let mut prefixes = table.match_indices('_').map(|(end, _)| &table[..end]);
-        prefixes.any(|name| self.definitions.contains_key(name))
-    }
-
-    /// Returns whether `other` has the same virtual tables and shadow table candidates. If so, its shadow tables are
-    /// the same too, and the slow query for them can be skipped.
-    fn has_same_shadow_candidates(&self, other: &Self) -> bool {
-        self.definitions == other.definitions && self.shadow_candidates == other.shadow_candidates
-    }
-}
-
-/// State shared between a writer and the authorizer, SQL functions and hooks on the writer's connection. The state
-/// includes the current log entry's random number generator and counters, and the flags of the statement being
-/// prepared.
-///
-/// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
-pub(crate) struct WriterContext {
-    /// The settings that are active on the connection.
-    settings: AtomicU8,
-    /// The settings as they will be after the PRAGMA being prepared has taken effect.
-    requested_settings: AtomicU8,
-    /// Set while an internal statement is being prepared or executed. The authorizer then allows everything.
-    pub(crate) is_internal: AtomicBool,
-    /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
-    pub(crate) allows_savepoints: AtomicBool,
-    /// Set during VACUUM, so that the authorizer allows the statements that VACUUM runs.
-    pub(crate) is_vacuuming: AtomicBool,
-    /// Set while a user statement is being prepared. SQLite can also call the authorizer during execution.
-    pub(crate) is_preparing: AtomicBool,
-    /// Set once the current transaction has changed the schema.
-    pub(crate) schema_changed: AtomicBool,
-    /// Set once the connection has enabled `case_sensitive_like`. Even after that setting is disabled again, SQLite
-    /// rejects LIKE in a new index, so the connection must not be used for another entry (invariant D3).
-    pub(crate) has_replaced_like: AtomicBool,
-    /// Flags of the statement being prepared.
-    flags: AtomicU32,
-    /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
-    denial_reason: Mutex<Option<&'static str>>,
-    /// Set if the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
-    /// and replicas batch entries differently, so each entry needs its own transaction.
-    has_fts3_or_fts4_tables: AtomicBool,
-    /// Whether the schema has a `DEFERRABLE INITIALLY DEFERRED` foreign key.
-    has_deferred_foreign_keys: AtomicBool,
-    /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
-    /// PRAGMA.
-    pub(crate) has_enforced_foreign_keys: AtomicBool,
-    virtual_tables: Mutex<VirtualTables>,
-    /// The tables that user statements may be forbidden to open.
-    protected_tables: Mutex<TableNames>,
-    /// Number of WAL frames after the last commit.
-    pub(crate) wal_frames: AtomicU32,
-    pub(crate) interrupt: Interrupt,
-    random: Mutex<ChaCha8Rng>,
-    /// The replicated value of `changes()` at the start of the running statement.
-    pub(crate) changes: AtomicI64,
-    /// The offset to add to the connection's `total_changes()` to obtain the replicated value.
-    pub(crate) total_changes_offset: AtomicI64,
-    /// Set once a row has been stored with the largest possible rowid. The write must then fail, because SQLite would
-    /// pick later rowids in that table at random.
-    pub(crate) max_rowid_used: AtomicBool,
-    /// The table being dropped by the current statement.
-    pub(crate) dropped_table: DroppedTable,
-    /// Row changes captured from the current entry.
-    pub(crate) row_changes: RowChanges,
-    /// Whether the current entry may access the `quorlite run` tables.
-    pub(crate) allows_application_tables: AtomicBool,
-}
-
-/// Counts the rows that DROP TABLE modifies in the dropped table itself, to distinguish them from rows that foreign key
-/// actions modify in other tables.
-#[derive(Default)]
-pub(crate) struct DroppedTable {
-    name: Mutex<Vec<u8>>,
-    is_counting: AtomicBool,
-    rows: AtomicI64,
-}
-
-/// Properties of a statement, collected by the authorizer while the statement is prepared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StatementFlags(pub(crate) u32);
-
-impl StatementFlags {
-    /// The statement is INSERT, UPDATE or DELETE, and therefore updates `changes()`, unless [`Self::SCHEMA`] is also
-    /// set.
-    pub(crate) const DML: Self = Self(1);
-    /// The statement changes the schema.
-    pub(crate) const SCHEMA: Self = Self(1 << 1);
-    /// The statement changes the planner's statistics.
-    pub(crate) const STATISTICS: Self = Self(1 << 2);
-    /// The statement calls `changes()` or `total_changes()`.
-    pub(crate) const READS_CHANGE_COUNT: Self = Self(1 << 3);
-    /// The statement accesses a virtual table.
-    pub(crate) const VIRTUAL: Self = Self(1 << 4);
-    /// The statement may defer foreign key checks, e.g. by setting `defer_foreign_keys`.
-    pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
-    /// The statement may add a foreign key to the schema.
-    pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
-    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
-    /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
-    /// TABLE … AS` runs an arbitrary query.
-    pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
-    /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
-    pub(crate) const PRAGMA: Self = Self(1 << 8);
-    /// The statement computes an FTS5 rank.
-    pub(crate) const FTS_RANK: Self = Self(1 << 9);
-    /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the authorizer
-    /// allows that table-valued function when this flag is set.
-    pub(crate) const ALTER_TABLE: Self = Self(1 << 10);
-    /// The statement is BEGIN.
-    pub(crate) const BEGIN: Self = Self(1 << 11);
-    /// The statement is COMMIT or END.
-    pub(crate) const COMMIT: Self = Self(1 << 12);
-    /// The statement is ROLLBACK.
-    pub(crate) const ROLLBACK: Self = Self(1 << 13);
-    /// The statement is a PRAGMA that changes a [`Setting`].
-    pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
-    /// The statement is DROP TABLE.
-    pub(crate) const DROP_TABLE: Self = Self(1 << 15);
-    /// The statement is CREATE VIEW.
-    pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
-    /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
-    pub(crate) const SAVEPOINT: Self = Self(1 << 18);
-    /// The statement is ROLLBACK TO.
-    pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
-    /// If the statement succeeds, its result may differ between nodes.
-    pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
-    /// The statement accesses `quorlite run` tables.
-    pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
-    /// The statement changes the TEMP schema instead of the main schema.
-    pub(crate) const TEMP: Self = Self(1 << 22);
-    /// The statement or one of its triggers contains a query, and can therefore contain a join.
-    pub(crate) const SELECT: Self = Self(1 << 23);
-    /// The statement is CREATE TRIGGER.
-    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
-    /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
-    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
-
-    /// Returns whether all flags in `other` are set.
-    pub(crate) fn has(self, other: Self) -> bool {
-        self.0 & other.0 == other.0
-    }
-
-    pub(crate) const fn union(self, other: Self) -> Self {
-        Self(self.0 | other.0)
-    }
-
-    /// Returns whether any flag in `other` is set.
-    pub(crate) fn has_any(self, other: Self) -> bool {
-        self.0 & other.0 != 0
-    }
-
-    /// Returns whether the statement always needs a savepoint, because SQLite's automatic rollback of a failed
-    /// statement would not revert all of the statement's effects.
-    pub(crate) fn needs_savepoint(self) -> bool {
-        self.has_any(
-            Self::VIRTUAL
-                .union(Self::BEGIN)
-                .union(Self::DROP_TABLE)
-                .union(Self::ALTER_TABLE),
-        )
-    }
-
-    /// Returns whether the statement is BEGIN, COMMIT or ROLLBACK.
-    pub(crate) fn is_transaction_control(self) -> bool {
-        self.has_any(Self::BEGIN.union(Self::COMMIT).union(Self::ROLLBACK))
-    }
-}
-
-impl WriterContext {
-    pub(crate) fn new(options: &DatabaseOptions) -> Self {
-        let settings = EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys);
-        Self {
-            settings: AtomicU8::new(settings.0),
-            requested_settings: AtomicU8::new(settings.0),
-            is_internal: AtomicBool::new(false),
-            allows_savepoints: AtomicBool::new(false),
-            is_vacuuming: AtomicBool::new(false),
-            is_preparing: AtomicBool::new(false),
-            schema_changed: AtomicBool::new(false),
-            has_replaced_like: AtomicBool::new(false),
-            flags: AtomicU32::new(0),
-            denial_reason: Mutex::new(None),
-            has_fts3_or_fts4_tables: AtomicBool::new(false),
-            has_deferred_foreign_keys: AtomicBool::new(false),
-            has_enforced_foreign_keys: AtomicBool::new(false),
-            virtual_tables: Mutex::default(),
-            protected_tables: Mutex::default(),
-            wal_frames: AtomicU32::new(0),
-            interrupt: Interrupt::default(),
-            random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
-            changes: AtomicI64::new(0),
-            total_changes_offset: AtomicI64::new(0),
-            max_rowid_used: AtomicBool::new(false),
-            dropped_table: DroppedTable::default(),
-            row_changes: RowChanges::default(),
-            allows_application_tables: AtomicBool::new(false),
-        }
-    }
-
-    /// Returns whether the entry that just ran must be the last in its transaction. This is the case if the schema has
-    /// FTS3 or FTS4 tables, or has deferred foreign keys that were enforced in this transaction.
-    ///
-    /// If the database already contains orphaned rows, SQLite's count of deferred foreign key violations can become
-    /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
-    /// replica, but fail on a replica that applies it in a separate transaction.
-    pub(crate) fn needs_own_transaction(&self) -> bool {
-        let has_enforced_foreign_keys =
-            self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
-        self.has_fts3_or_fts4_tables.load(Relaxed)
-            || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
-    }
-
-    /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
-    pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
-        let is_internal_pragma = (INTERNAL_PRAGMA_TABLES.iter().chain(&authorizer::MODULE_PRAGMA_TABLES))
-            .any(|table| name.eq_ignore_ascii_case(table));
-        is_internal_pragma || system_tables::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
-    }
-
-    /// Returns the settings that are active on the connection.
-    pub(crate) fn settings(&self) -> EnabledSettings {
-        EnabledSettings(self.settings.load(Relaxed))
-    }
-
-    pub(super) fn set_settings(&self, settings: EnabledSettings) {
-        self.settings.store(settings.0, Relaxed);
-    }
-
-    /// Records that the PRAGMA being prepared turns `setting` on or off.
-    pub(crate) fn request_setting(&self, setting: Setting, on: bool) {
-        let wanted = self.settings().with(setting, on);
-        self.requested_settings.store(wanted.0, Relaxed);
-    }
-
-    /// Returns the settings requested by the last PRAGMA with [`StatementFlags::CHANGES_SETTING`].
-    pub(crate) fn requested_settings(&self) -> EnabledSettings {
-        EnabledSettings(self.requested_settings.load(Relaxed))
-    }
-
-    /// Clears the flags and the denial reason before a statement is prepared.
-    fn begin_prepare(&self) {
-        self.flags.store(0, Relaxed);
-        *self.denial_reason.lock() = None;
-        self.is_preparing.store(true, Relaxed);
-    }
-
-    /// Returns the flags collected since [`Self::begin_prepare`].
-    fn end_prepare(&self) -> StatementFlags {
-        self.is_preparing.store(false, Relaxed);
-        StatementFlags(self.flags.load(Relaxed))
-    }
-
-    /// Sets `flags` for the statement being prepared.
-    pub(crate) fn add_flags(&self, flags: StatementFlags) {
-        self.flags.fetch_or(flags.0, Relaxed);
-    }
-
-    /// Returns whether `flags` are set for the statement being prepared.
-    pub(crate) fn has_flags(&self, flags: StatementFlags) -> bool {
-        StatementFlags(self.flags.load(Relaxed)).has(flags)
-    }
-
-    pub(crate) fn set_denial_reason(&self, reason: &'static str) {
-        *self.denial_reason.lock() = Some(reason);
-    }
-
-    /// Returns and clears the reason why the authorizer denied the statement. Returns `None` if no reason was recorded.
-    pub(crate) fn take_denial_reason(&self) -> Option<&'static str> {
-        self.denial_reason.lock().take()
-    }
-
-    pub(crate) fn is_virtual_table(&self, table: &str) -> bool {
-        let names = &self.virtual_tables.lock().definitions;
-        !names.is_empty() && names.contains_key(&table.to_ascii_lowercase())
-    }
-
-    /// Returns whether `table` is a shadow table, in which a virtual table stores its data.
-    pub(crate) fn is_shadow_table(&self, table: &str) -> bool {
-        let names = &self.virtual_tables.lock().shadow_tables;
-        !names.is_empty() && names.contains(&table.to_ascii_lowercase())
-    }
-
-    /// Seeds the entry's random stream.
-    pub(crate) fn seed_random(&self, seed: u64) {
-        *self.random.lock() = ChaCha8Rng::seed_from_u64(seed);
-    }
-
-    /// Returns the next number from the entry's random number generator. Like SQLite's `random()`, this method never
-    /// returns `i64::MIN`.
-    pub(crate) fn next_random(&self) -> i64 {
-        match self.random.lock().next_u64() as i64 {
-            number if number < 0 => -(number & i64::MAX),
-            number => number,
-        }
-    }
-
-    /// Returns the number of words consumed from the entry's random stream.
-    pub(crate) fn random_position(&self) -> u128 {
-        self.random.lock().get_word_pos()
-    }
-
-    /// Resumes the random stream where an earlier attempt to run the entry left it.
-    pub(crate) fn set_random_position(&self, position: u128) {
-        self.random.lock().set_word_pos(position);
-    }
-
-    /// Fills `bytes` from the entry's random stream.
-    pub(crate) fn fill_random(&self, bytes: &mut [u8]) {
-        self.random.lock().fill_bytes(bytes);
-    }
-}
-
-impl DroppedTable {
-    /// Records which table the statement being prepared drops.
-    pub(crate) fn set_table(&self, table: &str) {
-        *self.name.lock() = table.as_bytes().to_vec();
-    }
-
-    pub(crate) fn start_counting(&self) {
-        self.rows.store(0, Relaxed);
-        self.is_counting.store(true, Relaxed);
-    }
-
-    pub(crate) fn is_counting(&self) -> bool {
-        self.is_counting.load(Relaxed)
-    }
-
-    /// Counts an updated or deleted row if it belongs to the dropped table.
-    pub(crate) fn count_row(&self, table: &[u8]) {
-        if *self.name.lock() == table {
-            self.rows.fetch_add(1, Relaxed);
-        }
-    }
-
-    /// Stops counting and returns the count. The count is always 0 for a WITHOUT ROWID table, because SQLite does not
-    /// call the update hook for such tables.
-    pub(crate) fn finish_counting(&self) -> i64 {
-        self.is_counting.store(false, Relaxed);
-        self.rows.load(Relaxed)
     }
 }

@@ -40,11 +40,9 @@ use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::authorizer::EnabledSettings;
-use crate::write::engine::{Engine, StatementFlags};
-use crate::write::script::{MISSING_COMMIT_MESSAGE, is_blank};
-use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
-use crate::write::values::{Bindings, CollectedRows, truncate_error_for_reply};
+use crate::values::{Bindings, CollectedRows, truncate_error_for_reply};
+use crate::write::context::{EnabledSettings, StatementFlags};
+use crate::write::engine::Engine;
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
 pub(super) const SYSTEM_TABLE_REFERENCE_MESSAGE: &str =
@@ -58,6 +56,9 @@ const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows
 /// Error code for a request that was rolled back because a statement did not meet its condition on the number of
 /// affected rows.
 const CONDITION_FAILED: &str = "condition_failed";
+/// The error for an SQL string or atomic request that ends with its transaction still open.
+pub(super) const MISSING_COMMIT_MESSAGE: &str = "BEGIN without COMMIT: the transaction was rolled back; send the whole transaction in one request, or use \
+     /db/transaction";
 
 /// The result of an executed entry.
 pub struct ExecutedEntry {
@@ -143,6 +144,44 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
+}
+
+/// The result of a statement. Node failures are reported separately (invariant D4).
+pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
+
+/// What is known about a statement before it runs.
+#[derive(Clone, Copy)]
+pub(super) struct StatementTraits {
+    pub(super) flags: StatementFlags,
+    pub(super) is_explain: bool,
+    /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
+    pub(super) is_read: bool,
+    /// Whether another statement follows in the same SQL string.
+    pub(super) has_more: bool,
+}
+
+/// Manages the savepoints around the statements of a SQL string.
+pub(super) trait StatementScope {
+    /// Returns whether `tail`, the SQL after a statement, must be executed too.
+    fn has_statement(tail: &str) -> bool;
+
+    /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
+    /// is not called.
+    fn begin_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementTraits,
+    ) -> Result<Option<SqlError>, Error>;
+
+    /// Called after a statement has run. Returns the statement's final result.
+    fn end_statement(
+        &mut self,
+        _executor: &EntryExecutor<'_>,
+        _info: StatementTraits,
+        outcome: StatementOutcome,
+    ) -> Result<StatementOutcome, Error> {
+        Ok(outcome)
+    }
 }
 
 /// Tracks the savepoint around a unit (one SQL string of a request).
@@ -237,8 +276,8 @@ impl<'a> EntryExecutor<'a> {
     ) -> Self {
         let seed = request.seed;
         fault!(LocalRandom, let seed = seed ^ local_random());
-        engine.context.seed_random(seed);
-        engine.context.max_rowid_used.store(false, Relaxed);
+        engine.context.callbacks.seed_random(seed);
+        engine.context.callbacks.max_rowid_used.store(false, Relaxed);
         let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
         let counters = match request.session {
@@ -379,7 +418,10 @@ impl<'a> EntryExecutor<'a> {
         self.effect_hash.add_error(code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
-        self.engine.context.set_random_position(unit_result.random_position);
+        self.engine
+            .context
+            .callbacks
+            .set_random_position(unit_result.random_position);
         self.engine.apply_settings(unit_result.settings)
     }
 
@@ -409,7 +451,7 @@ impl<'a> EntryExecutor<'a> {
         RolledBackUnit {
             outcome: self.make_result(kind, started_at),
             counters: self.counters(),
-            random_position: self.engine.context.random_position(),
+            random_position: self.engine.context.callbacks.random_position(),
             settings: self.engine.context.settings(),
         }
     }
@@ -428,7 +470,7 @@ impl<'a> EntryExecutor<'a> {
     }
 
     fn counters(&self) -> ChangeCounters {
-        let offset = self.engine.context.total_changes_offset.load(Relaxed);
+        let offset = self.engine.context.callbacks.total_changes_offset.load(Relaxed);
         ChangeCounters {
             last_rowid: self.engine.last_rowid(),
             changes: self.changes,
@@ -440,7 +482,11 @@ impl<'a> EntryExecutor<'a> {
         connection::set_last_insert_rowid(self.engine.connection(), counters.last_rowid);
         self.changes = counters.changes;
         let offset = counters.total_changes.wrapping_sub(self.engine.total_changes());
-        self.engine.context.total_changes_offset.store(offset, Relaxed);
+        self.engine
+            .context
+            .callbacks
+            .total_changes_offset
+            .store(offset, Relaxed);
     }
 
     /// Saves the counters in the replicated state for the next entry, unless they belong to a session.
@@ -544,7 +590,7 @@ impl<'a> EntryExecutor<'a> {
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
     ) -> StatementOutcome {
-        let dropped = &self.engine.context.dropped_table;
+        let dropped = &self.engine.context.callbacks.dropped_table;
         let before = self.engine.total_changes();
         dropped.start_counting();
         let output = self.run_statement(statement, flags, bindings);
@@ -574,7 +620,7 @@ impl<'a> EntryExecutor<'a> {
             self.engine.reset_change_count()?;
         }
         let context = self.engine.context;
-        context.changes.store(self.changes, Relaxed);
+        context.callbacks.changes.store(self.changes, Relaxed);
         let explain = statement.is_explain();
         let is_dml = flags.has(StatementFlags::DML) && !flags.has(StatementFlags::SCHEMA) && !explain;
         let has_columns = statement.column_count() > 0;
@@ -649,7 +695,7 @@ impl<'a> EntryExecutor<'a> {
     /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
     /// fail the statement at commit and count only the rows changed by the statement's triggers.
     fn revert_change_count(&mut self) {
-        let offset = &self.engine.context.total_changes_offset;
+        let offset = &self.engine.context.callbacks.total_changes_offset;
         offset.fetch_sub(self.engine.changes(), Relaxed);
         // When foreign keys are enforced, DROP TABLE first deletes the table's rows and adds them to `total_changes()`.
         // Its result still reports the previous statement's `changes()`, so `self.changes` must not be reset for a
@@ -667,7 +713,7 @@ impl<'a> EntryExecutor<'a> {
         in_savepoint: bool,
     ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
-        if context.max_rowid_used.load(Relaxed) {
+        if context.callbacks.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
         if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
@@ -687,7 +733,7 @@ impl<'a> EntryExecutor<'a> {
     /// Validates the rows that a failed statement left behind, e.g. with `OR FAIL`. Returns an error if those rows must
     /// be rolled back.
     pub(super) fn validate_partial_write(&self, in_savepoint: bool) -> Option<SqlError> {
-        if self.engine.context.max_rowid_used.load(Relaxed) {
+        if self.engine.context.callbacks.max_rowid_used.load(Relaxed) {
             return Some(SqlError::new(MAX_ROWID_MESSAGE));
         }
         (!in_savepoint).then(|| self.deferred_violation_error()).flatten()
@@ -735,7 +781,7 @@ impl<'a> EntryExecutor<'a> {
     pub(super) fn rollback_savepoint(&self, savepoint: &Savepoint, flags: StatementFlags) -> Result<(), Error> {
         self.engine.run_internal(savepoint.rollback)?;
         self.engine.run_internal(savepoint.release)?;
-        self.engine.context.max_rowid_used.store(false, Relaxed);
+        self.engine.context.callbacks.max_rowid_used.store(false, Relaxed);
         self.engine.reload_schema_after_rollback(flags)
     }
 }
@@ -835,4 +881,9 @@ impl EffectHash {
         self.hash.update(&(bytes.len() as u64).to_le_bytes());
         self.hash.update(bytes);
     }
+}
+
+/// Returns whether `character` is whitespace or NUL. SQL that consists only of such characters contains no statement.
+pub(super) fn is_blank(character: char) -> bool {
+    character.is_whitespace() || character == '\0'
 }

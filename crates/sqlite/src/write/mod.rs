@@ -7,11 +7,13 @@
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod changes;
+pub(crate) mod checkpoint;
+pub(crate) mod context;
+mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;
-pub(crate) mod interrupt;
+pub(crate) mod idempotency;
 pub(crate) mod script;
 mod statement;
 pub(crate) mod transaction;
-pub mod values;
 pub mod writer;

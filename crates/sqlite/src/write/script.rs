@@ -23,9 +23,10 @@ use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus};
 use crate::open::{SQLITE_LENGTH_MAX, SqlLimits};
-use crate::system_tables::{self, ReplicaState};
-use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
-use crate::write::engine::{Engine, StatementFlags};
+use crate::system_tables::ReplicaState;
+use crate::write::context::StatementFlags;
+use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
+use crate::write::engine::Engine;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
     UnitOutcome,
@@ -49,9 +50,6 @@ const INVALID_SCHEMA_ROW_MESSAGE: &str = "only virtual table definitions can be 
 pub(super) const NESTED_BEGIN_MESSAGE: &str = "cannot start a transaction within a transaction";
 const NOTHING_TO_COMMIT_MESSAGE: &str = "cannot commit - no transaction is active";
 const NOTHING_TO_ROLL_BACK_MESSAGE: &str = "cannot rollback - no transaction is active";
-/// The error for an SQL string or atomic request that ends with its transaction still open.
-pub(super) const MISSING_COMMIT_MESSAGE: &str = "BEGIN without COMMIT: the transaction was rolled back; send the whole transaction in one request, or use \
-     /db/transaction";
 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \
@@ -120,9 +118,7 @@ impl<'a> ScriptRun<'a> {
         let mut has_application_tables = false;
         self.engine
             .with_internal("check for application tables", |cached_connection| {
-                system_tables::for_each_row(cached_connection, SELECT_APPLICATION_TABLE, &[], |_| {
-                    has_application_tables = true
-                })
+                cached_connection.for_each_row(SELECT_APPLICATION_TABLE, &[], |_| has_application_tables = true)
             })?;
         self.allows_application_tables = !has_application_tables;
         let length_guard = self.engine.allow_long_values()?;
@@ -308,6 +304,7 @@ impl<'a> ScriptRun<'a> {
             }
             self.engine
                 .context
+                .callbacks
                 .row_changes
                 .add_schema_change(&String::from_utf8_lossy(sql));
         }
@@ -317,7 +314,7 @@ impl<'a> ScriptRun<'a> {
         // Force SQLite to parse the new schema. An error here is caused by the dump, not by the node.
         let read = self.engine.without_authorizer(|cached_connection| {
             cached_connection.clear_cache();
-            system_tables::run_statement(cached_connection, FORCE_SCHEMA_PARSE_SQL, &[])
+            cached_connection.run_statement(FORCE_SCHEMA_PARSE_SQL, &[])
         });
         if let Err(error) = read {
             return Ok(Err(error));
@@ -443,9 +440,4 @@ impl EntryExecutor<'_> {
         self.engine.reload_schema_after_rollback(self.flags)?;
         Ok(None)
     }
-}
-
-/// Returns whether `character` is whitespace or NUL. SQL that consists only of such characters contains no statement.
-pub(super) fn is_blank(character: char) -> bool {
-    character.is_whitespace() || character == '\0'
 }

@@ -11,52 +11,17 @@
 use std::cell::OnceCell;
 
 use command::request::Statement as Text;
+use sql::Setting;
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::values::{Bindings, ReportedCount};
 use crate::write::alter_column::AlterColumn;
-use crate::write::authorizer::{RESERVED_NAME_MESSAGE, Setting};
-use crate::write::engine::StatementFlags;
-use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput};
-use crate::write::values::{Bindings, ReportedCount};
-
-/// The result of a statement. Node failures are reported separately (invariant D4).
-pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
-
-/// What is known about a statement before it runs.
-#[derive(Clone, Copy)]
-pub(super) struct StatementTraits {
-    pub(super) flags: StatementFlags,
-    pub(super) is_explain: bool,
-    /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
-    pub(super) is_read: bool,
-    /// Whether another statement follows in the same SQL string.
-    pub(super) has_more: bool,
-}
-
-/// Manages the savepoints around the statements of a SQL string.
-pub(super) trait StatementScope {
-    /// Returns whether `tail`, the SQL after a statement, must be executed too.
-    fn has_statement(tail: &str) -> bool;
-
-    /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
-    /// is not called.
-    fn begin_statement(
-        &mut self,
-        executor: &EntryExecutor<'_>,
-        info: StatementTraits,
-    ) -> Result<Option<SqlError>, Error>;
-
-    /// Called after a statement has run. Returns the statement's final result.
-    fn end_statement(
-        &mut self,
-        _executor: &EntryExecutor<'_>,
-        _info: StatementTraits,
-        outcome: StatementOutcome,
-    ) -> Result<StatementOutcome, Error> {
-        Ok(outcome)
-    }
-}
+use crate::write::authorizer::RESERVED_NAME_MESSAGE;
+use crate::write::context::StatementFlags;
+use crate::write::execute::{
+    EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementScope, StatementTraits,
+};
 
 /// A statement that is ready to run.
 enum Program<'c, 'q> {

@@ -33,23 +33,23 @@ use command::request::{
 use prost::Message;
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
+use sql::Setting;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
-use crate::fork::ForkStatementResult;
 use crate::open::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::authorizer::Setting;
-use crate::write::engine::{Engine, StatementFlags};
+use crate::write::context::StatementFlags;
+use crate::write::engine::Engine;
 use crate::write::execute::{
     ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
-    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, UNIT_SAVEPOINT,
+    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome,
+    StatementScope, StatementTraits, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::writer::DatabaseWriter;
 
 /// Error code for a transaction that failed with a conflict.
@@ -60,6 +60,26 @@ const COMMIT_NOT_SEPARATE_MESSAGE: &str =
 const READ_ONLY_MESSAGE: &str = "attempt to write a readonly database";
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
      back; retry the whole transaction";
+
+/// The result of a statement in a fork, with the metadata needed to replay it at commit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForkStatementResult {
+    /// The result that the client receives.
+    pub result: StatementResult,
+    /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
+    /// and compares its own result with this hash.
+    pub digest: [u8; 16],
+    /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
+    /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
+    pub can_skip: bool,
+    /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
+    /// if the result may differ between nodes.
+    pub requires_unchanged: bool,
+    /// Whether the statement wrote or attempted to write.
+    pub has_written: bool,
+    /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
+    pub ended_transaction: bool,
+}
 
 /// A statement in a transaction, with the timestamp and random seed that make it deterministic.
 pub(crate) struct TimedStatement<'a> {
@@ -416,7 +436,7 @@ impl TransactionRun {
         } else {
             engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
-            engine.context.max_rowid_used.store(false, Relaxed);
+            engine.context.callbacks.max_rowid_used.store(false, Relaxed);
             engine.reload_schema_after_rollback(self.flags)?;
         }
         if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {

@@ -27,24 +27,26 @@ use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, 
 use command::rows::CellRef;
 use command::{Position, entry, fault};
 use rusqlite::Connection;
+use sql::Setting;
 
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
-use crate::ffi::statement::to_sql_error;
-use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::ffi::{functions, savepoints, vfs};
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
+use crate::ffi::{functions, hooks, savepoints, vfs};
+use crate::integrity::{self, CheckDepth};
+use crate::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::{self, AllowedOn};
 use crate::open::{self, DatabaseOptions, SqlLimits};
+use crate::row_changes::EncodedGroup;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, LastClosedBy, WalFile};
-use crate::write::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
-use crate::write::authorizer::{self, EnabledSettings, Setting};
-use crate::write::changes::EncodedGroup;
-use crate::write::engine::{Engine, StatementFlags, WriterContext};
+use crate::wal::{self, LastClosedBy};
+use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
+use crate::write::checkpoint::{self, WalFile};
+use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
-use crate::write::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::write::script::{ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
@@ -186,18 +188,18 @@ impl DatabaseWriter {
     /// Clears the statement cache, because SQLite compiles some statements differently when a preupdate hook is
     /// installed.
     pub fn set_change_capture(&mut self, is_on: bool) {
-        let row_changes = &self.context.row_changes;
+        let row_changes = &self.context.callbacks.row_changes;
         if row_changes.is_enabled() == is_on {
             return;
         }
         row_changes.set_enabled(is_on, self.path.parent().unwrap_or(Path::new("")));
         self.cached_connection.clear_cache();
-        connection::install_preupdate_hook(self.cached_connection.connection(), &self.context);
+        hooks::install_preupdate_hook(self.cached_connection.connection(), &self.context.callbacks);
     }
 
     /// Returns whether row changes are captured.
     pub fn captures_changes(&self) -> bool {
-        self.context.row_changes.is_enabled()
+        self.context.callbacks.row_changes.is_enabled()
     }
 
     /// Drains the row changes captured since the last call, which belong to the entry at `index`, and passes them to
@@ -207,9 +209,10 @@ impl DatabaseWriter {
     ///
     /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
     pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        match self.context.row_changes.is_enabled() {
+        match self.context.callbacks.row_changes.is_enabled() {
             true => self
                 .context
+                .callbacks
                 .row_changes
                 .drain_groups(index, self.state.clock_us, on_group),
             false => Ok(()),
@@ -409,7 +412,7 @@ impl DatabaseWriter {
     /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
     /// the settings.
     pub fn rollback(&mut self) -> Result<(), Error> {
-        self.context.row_changes.clear();
+        self.context.callbacks.row_changes.clear();
         if !self.engine().is_rolled_back() {
             self.engine().run_internal("ROLLBACK")?;
         }
@@ -469,13 +472,13 @@ impl DatabaseWriter {
 
     /// Returns the number of WAL bytes in use after the last commit.
     pub fn wal_bytes(&self) -> u64 {
-        let count = u64::from(self.context.wal_frames.load(Relaxed));
+        let count = u64::from(self.context.callbacks.wal_frames.load(Relaxed));
         wal::WAL_HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
     }
 
     /// Returns the number of frames in the WAL after the last commit.
     pub fn wal_frames(&self) -> u32 {
-        self.context.wal_frames.load(Relaxed)
+        self.context.callbacks.wal_frames.load(Relaxed)
     }
 
     /// Checkpoints the frames that the background checkpointer has not copied yet. Must be called between batches. If
@@ -487,7 +490,7 @@ impl DatabaseWriter {
     /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (invariant D5).
     pub fn finish_checkpoint(&mut self) -> Result<Option<CheckpointProgress>, Error> {
         let applied = self.committed.applied;
-        let progress = wal::checkpoint_passive(self.cached_connection.connection())?;
+        let progress = checkpoint::checkpoint_passive(self.cached_connection.connection())?;
         if progress.is_some_and(|progress| progress.log_frames > 0 && !progress.is_blocked_by_reader()) {
             self.durable_position = self.durable_position.max(applied);
         }
@@ -531,6 +534,30 @@ impl DatabaseWriter {
         self.engine().run_internal_with_values(sql, values)
     }
 
+    /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CorruptDatabase`] if corruption remains, or [`Error::Sqlite`]. The database is then unchanged, and the
+    /// writer must not be used again.
+    pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
+        self.begin()?;
+        let rebuilt = self.without_authorizer(|connection| {
+            integrity::reindex_all(connection)?;
+            integrity::check_integrity(connection, CheckDepth::Indexes, 1)
+        });
+        let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
+        let failed = |message| Error::CorruptDatabase {
+            what: "rebuild the indexes".to_owned(),
+            message,
+        };
+        if let Some(problem) = report.corruption.into_iter().next() {
+            return Err(failed(problem));
+        }
+        self.commit()?.map_err(|error| failed(error.message))?;
+        self.make_durable().map(drop)
+    }
+
     /// Runs an internal query and passes each row to `on_row`. Any error is a node failure.
     pub(crate) fn query_internal(
         &self,
@@ -540,7 +567,7 @@ impl DatabaseWriter {
     ) -> Result<(), Error> {
         self.engine()
             .with_internal(format_args!("run `{sql}`"), |cached_connection| {
-                system_tables::for_each_row(cached_connection, sql, values, on_row)
+                cached_connection.for_each_row(sql, values, on_row)
             })
     }
 
@@ -574,7 +601,7 @@ impl DatabaseWriter {
         let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
         let mut connection = open::open_writer(&self.path, &self.options).map_err(explain_failure)?;
         install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
-        connection::install_preupdate_hook(&connection, &self.context);
+        hooks::install_preupdate_hook(&connection, &self.context.callbacks);
         self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
         let initial_settings = EnabledSettings::default().with(Setting::ForeignKeys, self.options.foreign_keys);
         self.context.set_settings(initial_settings);
@@ -659,12 +686,12 @@ pub(crate) fn install_callbacks(
     options: &DatabaseOptions,
     context: &Arc<WriterContext>,
 ) -> Result<(), Error> {
-    let random = Arc::clone(context);
+    let random = Arc::clone(&context.callbacks);
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     options.extensions.install_for_writes(connection, &random)?;
-    functions::install_functions(connection, context)?;
-    connection::install_hooks(connection, context);
-    savepoints::install(connection, context)?;
+    functions::install_functions(connection, &context.callbacks)?;
+    hooks::install_hooks(connection, &context.callbacks);
+    savepoints::install(connection, &context.callbacks)?;
     limits::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection

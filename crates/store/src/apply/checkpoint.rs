@@ -21,7 +21,7 @@
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use sqlite::wal::Checkpointer;
+use sqlite::Checkpointer;
 use sqlite::{CheckpointProgress, DatabaseOptions, DatabaseWriter, Error, ForkPool, ReaderPool};
 use tracing::warn;
 

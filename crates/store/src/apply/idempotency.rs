@@ -41,8 +41,8 @@ use std::collections::{BTreeMap, VecDeque};
 use command::fault;
 use command::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, WriteReply};
 use prost::Message;
-use sqlite::system_tables::{StoredKey, StoredReply, StoredWindow};
 use sqlite::{DatabaseWriter, Error};
+use sqlite::{StoredKey, StoredReply, StoredWindow};
 
 /// Maximum size of a stored reply. For a larger reply, only the key is stored.
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;

@@ -26,7 +26,8 @@ use std::sync::Arc;
 use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use command::fault;
 use command::request::WriteReply;
-use sqlite::transfer::load::{self, LoadFiles, StoredLoad};
+use sqlite::transfer::load;
+use sqlite::transfer::staging::{self, LoadFiles, StoredLoad};
 use sqlite::{Error, Generation, PendingGeneration, ScriptOutcome, clock};
 
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
@@ -309,7 +310,7 @@ impl Applier {
         self.database().writer.delete_load(load.load_id)?;
         self.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
-        load::with_exclusive_access(&path, |is_used| {
+        staging::with_exclusive_access(&path, |is_used| {
             let pending = generations.begin()?;
             load::link_or_copy(&path, &pending, is_used)?;
             let open = self.database();

@@ -18,7 +18,8 @@ use log::Log;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use sqlite::PendingGeneration;
-use sqlite::transfer::load::{self, DatabaseUpload, LoadFileGuard};
+use sqlite::transfer::load::{self, DatabaseUpload};
+use sqlite::transfer::staging::{self, LoadFileGuard};
 use tokio::time::Instant;
 use tracing::info;
 
@@ -123,7 +124,7 @@ impl Node {
         let (databases, load, progress_callback) =
             (self.inner.databases.clone(), request.load_id, guard.progress_callback());
         let checked = run_low_priority(self.inner.environment.runner, move || {
-            let path = load::staging_path(&databases.generations_dir(), load);
+            let path = staging::staging_path(&databases.generations_dir(), load);
             let _use = LoadFileGuard::acquire(&path);
             load::validate(&path, databases.options(), progress_callback)
         });
@@ -188,7 +189,7 @@ impl Node {
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
         let load = self.generate_load_id();
-        let upload = DatabaseUpload::new(load::staging_path(&self.inner.databases.generations_dir(), load))?;
+        let upload = DatabaseUpload::new(staging::staging_path(&self.inner.databases.generations_dir(), load))?;
         Ok(PendingBoot { upload, load_id: load })
     }
 

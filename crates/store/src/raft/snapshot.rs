@@ -32,7 +32,7 @@ use command::Position;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use net::{Channel, Duplex};
-use sqlite::transfer::load::LoadFiles;
+use sqlite::transfer::staging::LoadFiles;
 use sqlite::{
     DatabaseReceiver, DatabaseStream, JournalMode, PendingGeneration, QueryCancelToken, SnapshotLimits, StreamDigest,
     StreamSummary,

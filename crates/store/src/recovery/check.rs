@@ -20,7 +20,7 @@ use log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
 use log::{FsDisk, LogRecord};
 use sqlite::check::LoadFile;
 use sqlite::system_tables::{ReplicaState, SystemTableStatus};
-use sqlite::transfer::load::StoredLoad;
+use sqlite::transfer::staging::StoredLoad;
 use sqlite::{DatabaseOptions, DatabaseWriter, check};
 
 use crate::error::Error;

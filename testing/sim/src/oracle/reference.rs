@@ -18,7 +18,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::ValueRef;
 use rusqlite::{Batch, Connection, Statement};
-use sqlite::write::values::NO_VALUES_HINT;
+use sqlite::values::NO_VALUES_HINT;
 
 use crate::oracle::rng::ReferenceRng;
 

@@ -8,16 +8,17 @@ use std::time::{Duration, Instant};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::check::{CheckDepth, check_integrity};
 use crate::content_hash::{self, ContentSnapshot, IntegrityStatus};
 use crate::ffi::connection;
 use crate::generations::{Generation, GenerationStore};
+use crate::integrity::{CheckDepth, check_integrity};
 use crate::open::DatabaseOptions;
-use crate::read::reader::QueryCancelToken;
+use crate::read::monitor::QueryCancelToken;
+use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::ReplicaState;
 use crate::transfer::dump::Dump;
 use crate::transfer::load::{adopt, validate};
-use crate::transfer::stream::{DatabaseReceiver, DatabaseStream, JournalMode, SnapshotLimits, StreamSummary};
+use crate::transfer::stream::{DatabaseReceiver, DatabaseStream, JournalMode, StreamSummary};
 
 /// Number of rows that violate NOT NULL. This exceeds SQLite's default limit on reported problems.
 const NULL_ROW_COUNT: usize = 150;

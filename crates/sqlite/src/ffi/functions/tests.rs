@@ -8,9 +8,8 @@ use rusqlite::limits::Limit;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
+use crate::callback_state::CallbackState;
 use crate::ffi::functions;
-use crate::open::DatabaseOptions;
-use crate::write::engine::WriterContext;
 
 /// The connections' length limit for values, in bytes. It is small enough that results often approach it.
 const VALUE_LENGTH_MAX: i32 = 40;
@@ -19,7 +18,7 @@ const VALUE_LENGTH_MAX: i32 = 40;
 fn open_overridden_and_plain_connections() -> (Connection, Connection) {
     let open = || Connection::open_in_memory().unwrap();
     let (overridden, built_in) = (open(), open());
-    functions::install_functions(&overridden, &Arc::new(WriterContext::new(&DatabaseOptions::default()))).unwrap();
+    functions::install_functions(&overridden, &Arc::new(CallbackState::new())).unwrap();
     (overridden, built_in)
 }
 

@@ -9,7 +9,7 @@ use super::{TestClient, TestDatabase, dump_content, format_result, format_value}
 use crate::clock;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::fork::ForkStatementResult;
+use crate::write::transaction::ForkStatementResult;
 
 const TRANSACTIONS_PER_SEED: usize = 60;
 const SCHEMA: &[&str] = &[

@@ -12,7 +12,8 @@ use rusqlite::limits::Limit;
 
 use crate::limits::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS, function_allowed_on};
 use crate::open::{DatabaseOptions, SqlLimits, open_reader};
-use crate::read::reader::{QueryCancelToken, QueryOptions, Reader};
+use crate::read::monitor::QueryCancelToken;
+use crate::read::reader::{QueryOptions, Reader};
 use crate::write::execute::{RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 

@@ -14,7 +14,8 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::generations::{Generation, GenerationStore};
 use crate::open::DatabaseOptions;
-use crate::read::reader::{QueryCancelToken, QueryOptions, Reader};
+use crate::read::monitor::QueryCancelToken;
+use crate::read::reader::{QueryOptions, Reader};
 
 struct LastValueSink(Option<i64>);
 

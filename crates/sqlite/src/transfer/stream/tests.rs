@@ -10,11 +10,13 @@ use std::time::{Duration, Instant};
 use command::Position;
 use rusqlite::Connection;
 
-use super::{DatabaseReceiver, DatabaseStream, JournalMode, SnapshotLimits, StreamDigest, StreamSummary};
+use super::{DatabaseReceiver, DatabaseStream, JournalMode, StreamDigest, StreamSummary};
+use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
-use crate::read::reader::{MonotonicClock, QueryCancelToken};
+use crate::read::monitor::QueryCancelToken;
+use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
 
 struct Fixture {

@@ -9,9 +9,10 @@ use rusqlite::Connection;
 use crate::error::Error;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
-use crate::read::reader::QueryCancelToken;
+use crate::read::monitor::QueryCancelToken;
+use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
-use crate::transfer::stream::{DatabaseStream, JournalMode, SnapshotLimits};
+use crate::transfer::stream::{DatabaseStream, JournalMode};
 
 struct Fixture {
     dir: tempfile::TempDir,

@@ -12,10 +12,10 @@ use crate::content_hash::ContentSnapshot;
 use crate::error::Error;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
-use crate::read::reader::QueryCancelToken;
+use crate::read::monitor::QueryCancelToken;
+use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
 use crate::transfer::dump::Dump;
-use crate::transfer::stream::SnapshotLimits;
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;
 

@@ -12,9 +12,11 @@ use crate::disk;
 use crate::error::Error;
 use crate::generations::{GenerationStore, PendingGeneration};
 use crate::open::{self, DatabaseOptions};
-use crate::system_tables::{self, ReplicaState, StoredKey, StoredReply};
-use crate::transfer::load::{DatabaseUpload, StoredLoad, adopt, is_database, link_or_copy, validate};
+use crate::system_tables::{self, ReplicaState};
+use crate::transfer::load::{DatabaseUpload, adopt, is_database, link_or_copy, validate};
+use crate::transfer::staging::StoredLoad;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::idempotency::{StoredKey, StoredReply};
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {

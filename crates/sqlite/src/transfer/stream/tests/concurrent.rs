@@ -8,8 +8,9 @@ use std::time::Instant;
 use proptest::prelude::*;
 use rusqlite::Connection;
 
+use crate::read::snapshot::read_page;
 use crate::transfer::stream::tests::Fixture;
-use crate::transfer::stream::{DatabaseStream, FORMAT_VERSIONS_OFFSET, JournalMode, StreamSource, read_page};
+use crate::transfer::stream::{DatabaseStream, FORMAT_VERSIONS_OFFSET, JournalMode, StreamSource};
 
 /// SQL that switches the database to a small page size. This produces many pages, which gives checkpoints a lot to
 /// copy.

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::ffi::vfs;
 use crate::open::DatabaseOptions;
 use crate::system_tables::has_corrupt_definition;
-use crate::wal::Checkpointer;
+use crate::write::checkpoint::Checkpointer;
 use crate::write::writer::DatabaseWriter;
 
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::Fixture;
 use crate::disk::{self, FaultAction, FileFaults};
 use crate::open::DatabaseOptions;
-use crate::wal::Checkpointer;
+use crate::write::checkpoint::Checkpointer;
 
 const PAGE_BYTES: usize = 4096;
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use proptest::prelude::*;
 
-use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
+use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
 
 /// A reader that returns at most `chunk_bytes` per call.
 struct ChunkedReader<'t> {

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{FileRemover, REMOVAL_CHUNK_BYTES, TemporaryFile};
+use crate::disk::temporary::{FileRemover, REMOVAL_CHUNK_BYTES, TemporaryFile};
 
 #[test]
 fn incremental_removal_does_not_truncate_hard_links() {

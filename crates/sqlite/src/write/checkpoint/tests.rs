@@ -1,6 +1,6 @@
 //! Tests early writeback of the WAL.
 
-use crate::wal::{WRITEBACK_THRESHOLD_BYTES, WalFile};
+use crate::write::checkpoint::{WRITEBACK_THRESHOLD_BYTES, WalFile};
 
 #[test]
 fn writeback_advances_in_chunks_and_resets_when_wal_restarts() {

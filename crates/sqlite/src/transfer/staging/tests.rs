@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::transfer::load::{LoadFileGuard, LoadFiles, with_exclusive_access};
+use crate::transfer::staging::{LoadFileGuard, LoadFiles, with_exclusive_access};
 
 #[test]
 fn writing_chunks_is_idempotent() {

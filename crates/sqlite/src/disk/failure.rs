@@ -1,0 +1,100 @@
+//! Tracks the disk and memory failures that occur while SQLite runs a statement.
+//!
+//! SQLite's result codes do not reliably distinguish a failing disk from a failing statement. The VFS therefore records
+//! each failure in a thread-local slot, which works because SQLite performs its I/O on the calling thread. The caller
+//! clears the slot with [`clear_failure`], runs a statement, and then calls [`check_failure`], regardless of what
+//! SQLite returned (invariant D4). Running out of disk space, memory or file descriptors is reported separately
+//! ([`LocalFailure::is_resource_exhausted`]), because the node can wait and retry.
+
+use std::cell::RefCell;
+use std::fmt;
+use std::path::PathBuf;
+
+use crate::error::Error;
+
+/// A disk or memory failure recorded by Quorlite's VFS or allocator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocalFailure {
+    /// The operation, such as `write`.
+    pub operation: &'static str,
+    /// The affected file or directory, if there is one.
+    pub path: Option<PathBuf>,
+    /// A description of the failure, usually the error message from the operating system.
+    pub message: String,
+    /// Whether the failure is temporary: the node ran out of disk space, memory or file descriptors, or was not
+    /// permitted to create a temporary file.
+    pub is_resource_exhausted: bool,
+}
+
+impl fmt::Display for LocalFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.path {
+            Some(path) => write!(f, "{} {}: {}", self.operation, path.display(), self.message),
+            None => write!(f, "{}: {}", self.operation, self.message),
+        }
+    }
+}
+
+/// The value of [`LocalFailure::operation`] which indicates that applying a log entry exceeded this node's memory
+/// limit.
+pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
+
+impl LocalFailure {
+    /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
+    fn into_error(self, what: &str) -> Error {
+        let (what, message) = (what.to_owned(), self.to_string());
+        match self.is_resource_exhausted {
+            true if self.operation == MEMORY_LIMIT_OPERATION => Error::OutOfMemory(self.message),
+            true => Error::ResourceExhausted { what, message },
+            false => Error::NodeFailure { what, message },
+        }
+    }
+}
+
+thread_local! {
+    /// The failure recorded on this thread since [`clear_failure`].
+    static RECORDED_FAILURE: RefCell<Option<LocalFailure>> = const { RefCell::new(None) };
+}
+
+/// Records a failure on this thread, for [`check_failure`] to return. If a failure is already recorded, the earlier
+/// failure is kept, except that a permanent failure replaces resource exhaustion.
+pub(crate) fn record_failure(failure: LocalFailure) {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| {
+        let should_replace = |before: &LocalFailure| before.is_resource_exhausted && !failure.is_resource_exhausted;
+        if recorded.as_ref().is_none_or(should_replace) {
+            *recorded = Some(failure);
+        }
+    });
+}
+
+/// Takes this thread's recorded failure if it is resource exhaustion. Any other failure stays recorded.
+pub(crate) fn take_exhaustion() -> Option<LocalFailure> {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| recorded.take_if(|failure| failure.is_resource_exhausted))
+}
+
+/// Takes the resource exhaustion recorded on this thread and returns it as an [`Error`] for the operation `what`.
+/// Returns `error` if no exhaustion was recorded.
+pub(crate) fn take_exhaustion_error_or(what: &str, error: Error) -> Error {
+    match take_exhaustion() {
+        Some(exhaustion) => exhaustion.into_error(what),
+        None => error,
+    }
+}
+
+/// Clears this thread's recorded failure. Call this before starting an operation.
+pub(crate) fn clear_failure() {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| *recorded = None);
+}
+
+/// Takes the failure recorded on this thread since [`clear_failure`], if any, and returns it as an error. `what` is the
+/// verb phrase that completes "could not ..." in the error message.
+///
+/// # Errors
+///
+/// [`Error::NodeFailure`] for a permanent failure, and [`Error::ResourceExhausted`] or [`Error::OutOfMemory`] for a
+/// retryable failure.
+pub(crate) fn check_failure(what: &str) -> Result<(), Error> {
+    RECORDED_FAILURE
+        .take()
+        .map_or(Ok(()), |failure| Err(failure.into_error(what)))
+}

@@ -1,0 +1,89 @@
+//! Records the expected cost of each SQL string, so that `inline` can run short queries on the calling thread.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::lru_cache::LruCache;
+
+/// Maximum number of profiles. The least recently updated profile is evicted first.
+const PROFILES_MAX: usize = 512;
+
+/// Maximum length of a SQL string that is profiled, in bytes. With [`PROFILES_MAX`] profiles, the stored SQL takes at
+/// most one megabyte.
+const PROFILED_SQL_BYTES_MAX: usize = 2048;
+
+/// The expected cost of a SQL string, based on its earlier runs and its bytecode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CostProfile {
+    /// The statement has run once, and its bytecode has not been inspected yet.
+    Seen,
+    /// The statement's last run took at most `inline::SHORT_STEPS_MAX` steps.
+    Short,
+    /// The statement's last run took more steps, or could not be completed inline.
+    Long,
+    /// A single step may take unbounded time.
+    Unbounded,
+}
+
+/// The cost profiles of SQL strings, shared by all readers of one database.
+pub(crate) struct StatementProfiles {
+    pub(super) profiles: Mutex<LruCache<CostProfile>>,
+    /// The version of the schema that the profiles were last used with.
+    schema_version: AtomicI32,
+    /// Set when SQLite has reported a corrupt page.
+    saw_corruption: AtomicBool,
+}
+
+impl Default for StatementProfiles {
+    fn default() -> Self {
+        Self {
+            profiles: Mutex::new(LruCache::new(PROFILES_MAX)),
+            schema_version: AtomicI32::new(0),
+            saw_corruption: AtomicBool::new(false),
+        }
+    }
+}
+
+impl StatementProfiles {
+    /// Records that SQLite has reported a corrupt page to one of the readers.
+    pub(crate) fn report_corruption(&self) {
+        self.saw_corruption.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Self::report_corruption`] has been called, and resets the flag.
+    pub(crate) fn take_corruption_flag(&self) -> bool {
+        self.saw_corruption.swap(false, Ordering::Relaxed)
+    }
+
+    /// Discards all profiles if they belong to another version of the schema.
+    pub(crate) fn set_schema_version(&self, version: i32) {
+        let mut profiles = self.profiles.lock();
+        if self.schema_version.swap(version, Ordering::Relaxed) != version {
+            profiles.clear();
+        }
+    }
+
+    /// Returns whether `sql` is known to be a short read.
+    pub(crate) fn is_short(&self, sql: &str) -> bool {
+        self.profile(sql) == Some(CostProfile::Short)
+    }
+
+    pub(super) fn profile(&self, sql: &str) -> Option<CostProfile> {
+        self.profiles.lock().get(sql).copied()
+    }
+
+    pub(super) fn set_profile(&self, sql: &str, profile: CostProfile) {
+        if sql.len() > PROFILED_SQL_BYTES_MAX {
+            return;
+        }
+        let mut profiles = self.profiles.lock();
+        let key = profiles.take(sql).map_or_else(|| Arc::from(sql), |(key, _)| key);
+        profiles.put(key, profile);
+    }
+
+    pub(super) fn remove_profile(&self, sql: &str) {
+        self.profiles.lock().take(sql);
+    }
+}

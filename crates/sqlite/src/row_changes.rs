@@ -1,0 +1,364 @@
+//! Captures the row changes of log entries with SQLite's preupdate hook, and buffers the changes until the entry has
+//! finished.
+//!
+//! ```text
+//!  hook ──► memory ──► temporary file (beyond 4 MiB) ──► one group per entry, or several for a large entry
+//!              ▲
+//!              └─ truncated when SQLite rolls back a statement, a savepoint or the transaction
+//! ```
+//!
+//! The hook does not report rollbacks. For example, `INSERT INTO t VALUES(2), (3), (1)` reports two rows before it
+//! fails on a duplicate 1, and keeps those rows only with `OR FAIL`. SQLite reports its savepoints separately
+//! ([`crate::ffi::savepoints`]). This module records the buffer length at each savepoint, and truncates the buffer to
+//! that length when SQLite rolls back to the savepoint.
+//!
+//! A virtual table appears as the shadow tables in which it stores its data. TEMP tables are not captured.
+//!
+//! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With a preupdate
+//! hook installed, SQLite deletes rows one by one instead of truncating a table, which can leave a different page
+//! layout.
+
+use std::collections::HashMap;
+use std::io::{self, Read};
+use std::iter;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
+use command::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
+use command::fault;
+use parking_lot::Mutex;
+use prost::Message;
+
+use crate::disk::{self, TemporaryFile};
+use crate::identifier;
+
+/// Target size of a part. A log entry's changes are split into parts, each of which becomes one [`ChangeGroup`]. A part
+/// ends once it reaches this many encoded bytes.
+const PART_TARGET_BYTES: usize = 4 * 1024 * 1024;
+
+/// A part also ends once it contains this many column values. This limits memory use, because even a short value takes
+/// about 200 bytes when it is decoded and rendered as JSON.
+const PART_TARGET_VALUES: usize = 200_000;
+
+/// The fixed cost of one change, expressed as a number of column values. The cost counts toward [`PART_TARGET_VALUES`]
+/// in addition to the values in the changed row.
+const CHANGE_OVERHEAD_VALUES: usize = 4;
+
+/// A reader over an encoded [`ChangeGroup`]. The reader's `limit()` is the group's length in bytes. Streaming avoids
+/// loading a group with a very large row into memory.
+pub type EncodedGroup<'g> = io::Take<&'g mut dyn Read>;
+
+/// The current entry's row changes, shared between the writer and SQLite's hook.
+#[derive(Default)]
+pub(crate) struct RowChanges {
+    is_enabled: AtomicBool,
+    captured: Mutex<CapturedChanges>,
+}
+
+/// Changes that have been captured but not yet drained by [`RowChanges::drain_groups`].
+#[derive(Default)]
+struct CapturedChanges {
+    /// The directory for temporary files.
+    dir: PathBuf,
+    spool: Spool,
+    /// The modified tables. Changes refer to them by index.
+    tables: Vec<ModifiedTable>,
+    /// Index of the first element of `tables` that was added since the last schema change. Earlier elements list the
+    /// columns from before that change, so they must not be used for new row changes.
+    tables_valid_from: usize,
+    /// Cache of encoded [`ChangedTable`]s (a table's name and columns) by table name. Cleared on every schema change.
+    encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
+    /// The length of `spool` when a savepoint was last opened, by nesting depth.
+    savepoints: Vec<u64>,
+    /// The error that caused changes to be lost, if any.
+    failure: Option<io::Error>,
+}
+
+struct ModifiedTable {
+    name: Vec<u8>,
+    /// The encoded [`ChangedTable`], or `None` until the table's column names have been read from the schema.
+    encoded: Option<Vec<u8>>,
+}
+
+impl RowChanges {
+    /// Returns whether changes are captured.
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Relaxed)
+    }
+
+    /// Enables or disables capture, and discards any buffered changes. Changes that do not fit in the memory buffer
+    /// spill to a temporary file in `dir`.
+    pub(crate) fn set_enabled(&self, is_enabled: bool, dir: &Path) {
+        *self.captured.lock() = CapturedChanges {
+            dir: dir.to_owned(),
+            ..CapturedChanges::default()
+        };
+        self.is_enabled.store(is_enabled, Relaxed);
+    }
+
+    /// Records a change to a table. [`is_captured_table`] must be true for `table`.
+    pub(crate) fn add_row(&self, table: &[u8], change: ChangeRef<'_>) {
+        let mut captured = self.captured.lock();
+        let table = captured.table_index(table);
+        captured.append(&ChangeRef { table, ..change });
+    }
+
+    /// Records the schema change made by `sql`.
+    pub(crate) fn add_schema_change(&self, sql: &str) {
+        if !self.is_enabled() {
+            return;
+        }
+        let sql = sql.trim_matches(|c: char| c.is_whitespace() || c == ';' || c == '\0');
+        self.captured.lock().append(&ChangeRef {
+            kind: ChangeKind::Schema,
+            sql,
+            ..ChangeRef::default()
+        });
+    }
+
+    /// Records that SQLite has opened a savepoint inside `depth` other savepoints.
+    pub(crate) fn open_savepoint(&self, depth: usize) {
+        let mut captured = self.captured.lock();
+        let length = captured.spool.len();
+        captured.savepoints.truncate(depth);
+        captured.savepoints.resize(depth + 1, length);
+    }
+
+    /// Discards the changes made since the savepoint at `depth` was opened.
+    pub(crate) fn roll_back_to(&self, depth: usize) {
+        fault!(KeepRolledBackChanges, return);
+        let mut captured = self.captured.lock();
+        if let Some(&length) = captured.savepoints.get(depth) {
+            captured.spool.truncate(length);
+        }
+    }
+
+    /// Returns the encoded size of the buffered changes.
+    pub(crate) fn buffered_bytes(&self) -> u64 {
+        self.captured.lock().spool.len()
+    }
+
+    /// Discards the changes that were added since [`Self::buffered_bytes`] returned `bytes`.
+    pub(crate) fn truncate(&self, bytes: u64) {
+        self.captured.lock().spool.truncate(bytes);
+    }
+
+    /// Invalidates the cached columns of all tables after a possible schema change.
+    pub(crate) fn invalidate_columns(&self) {
+        let mut captured = self.captured.lock();
+        captured.encoded_tables.clear();
+        captured.tables_valid_from = captured.tables.len();
+    }
+
+    /// Returns the name of a modified table whose columns have not been read yet, if there is such a table.
+    pub(crate) fn table_without_columns(&self) -> Option<Vec<u8>> {
+        let captured = self.captured.lock();
+        let unknown = captured.tables.iter().find(|table| table.encoded.is_none());
+        unknown.map(|table| table.name.clone())
+    }
+
+    /// Sets the columns of a table returned by [`Self::table_without_columns`].
+    pub(crate) fn set_columns(&self, name: &[u8], columns: Vec<String>) {
+        let encoded = ChangeGroup::encode_table(&ChangedTable {
+            name: String::from_utf8_lossy(name).into_owned(),
+            columns,
+        });
+        let mut captured = self.captured.lock();
+        for table in &mut captured.tables {
+            if table.encoded.is_none() && table.name == name {
+                table.encoded = Some(encoded.clone());
+            }
+        }
+        captured.encoded_tables.insert(name.to_owned(), encoded);
+    }
+
+    /// Discards all changes after the transaction was rolled back.
+    pub(crate) fn clear(&self) {
+        if self.is_enabled() {
+            self.captured.lock().clear();
+        }
+    }
+
+    /// Drains the changes of the log entry that just ran, and passes them to `on_group` as encoded [`ChangeGroup`]s.
+    /// Each group is labeled with the entry's log `index` and its timestamp `clock_us`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if changes were lost during capture, e.g. because the disk was full, or if `on_group` fails. The caller
+    /// must then discard any groups that it has already received for this entry.
+    pub(crate) fn drain_groups(
+        &self,
+        index: u64,
+        clock_us: i64,
+        mut on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut captured = self.captured.lock();
+        let failure = captured.failure.take().map_or(Ok(()), Err);
+        let taken = failure.and_then(|()| {
+            captured.spool.parts().try_for_each(|part| {
+                let head = ChangeGroup {
+                    index,
+                    clock_us,
+                    has_more: part.bytes.end < captured.spool.len(),
+                    ..ChangeGroup::default()
+                };
+                let mut head = head.encode_to_vec();
+                for table in &captured.tables {
+                    head.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
+                }
+                let length = head.len() as u64 + part.bytes.end - part.bytes.start;
+                on_group(Read::take(&mut head.as_slice().chain(part), length))
+            })
+        });
+        captured.clear();
+        taken
+    }
+}
+
+/// Returns whether changes to `table` are captured. SQLite's internal tables, Quorlite's system tables and the tables
+/// in which `quorlite run` stores application files are excluded.
+pub(crate) fn is_captured_table(table: &[u8]) -> bool {
+    let is_internal = table
+        .get(..7)
+        .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
+    !is_internal && !std::str::from_utf8(table).is_ok_and(identifier::is_application_table)
+}
+
+impl CapturedChanges {
+    /// Returns the index of `table` in `self.tables`. Adds the table if it has not been added since the last schema
+    /// change.
+    fn table_index(&mut self, table: &[u8]) -> u32 {
+        let from = self.tables_valid_from;
+        let known = self.tables[from..].iter().position(|known| known.name == table);
+        let index = known.map_or(self.tables.len(), |index| from + index);
+        if known.is_none() {
+            self.tables.push(ModifiedTable {
+                name: table.to_owned(),
+                encoded: self.encoded_tables.get(table).cloned(),
+            });
+        }
+        index as u32
+    }
+
+    fn append(&mut self, change: &ChangeRef<'_>) {
+        if self.failure.is_none()
+            && let Err(error) = self.spool.append(change, &self.dir)
+        {
+            self.failure = Some(error);
+        }
+    }
+
+    fn clear(&mut self) {
+        self.spool.truncate(0);
+        self.spool.values = 0;
+        self.tables.clear();
+        self.tables_valid_from = 0;
+        self.savepoints.clear();
+        self.failure = None;
+    }
+}
+
+/// A buffer of encoded changes that spills to disk. The newest bytes are in memory, and older bytes are in a file.
+#[derive(Default)]
+struct Spool {
+    /// At most [`PART_TARGET_BYTES`] long.
+    memory: Vec<u8>,
+    file: Option<TemporaryFile>,
+    file_len: u64,
+    /// End offsets of the completed parts. Each part becomes one [`ChangeGroup`].
+    part_ends: Vec<u64>,
+    /// Number of values in the current part, including rolled-back values.
+    values: usize,
+}
+
+impl Spool {
+    fn len(&self) -> u64 {
+        self.file_len + self.memory.len() as u64
+    }
+
+    fn append(&mut self, change: &ChangeRef<'_>, dir: &Path) -> io::Result<()> {
+        let mut written = Ok(());
+        change.encode(&mut |chunk| {
+            if written.is_ok() {
+                written = self.write(chunk, dir);
+            }
+        });
+        self.values += CHANGE_OVERHEAD_VALUES + change.before.len() + change.after.len();
+        if self.values >= PART_TARGET_VALUES
+            || self.len() - self.part_ends.last().unwrap_or(&0) >= PART_TARGET_BYTES as u64
+        {
+            self.values = 0;
+            self.part_ends.push(self.len());
+        }
+        written
+    }
+
+    fn write(&mut self, chunk: &[u8], dir: &Path) -> io::Result<()> {
+        if self.memory.len() + chunk.len() <= PART_TARGET_BYTES {
+            self.memory.extend_from_slice(chunk);
+            return Ok(());
+        }
+        let end = self.len();
+        let file = match &self.file {
+            Some(file) => file,
+            None => self.file.insert(disk::create_unlinked_file(dir)?),
+        };
+        file.write_all_at(&self.memory, self.file_len)?;
+        file.write_all_at(chunk, end)?;
+        self.memory.clear();
+        self.file_len = end + chunk.len() as u64;
+        Ok(())
+    }
+
+    /// Truncates the spool to `length` bytes, which must be on a change boundary.
+    fn truncate(&mut self, length: u64) {
+        self.part_ends.retain(|end| *end <= length);
+        if length >= self.file_len {
+            self.memory.truncate((length - self.file_len) as usize);
+            return;
+        }
+        self.memory = Vec::new();
+        self.file_len = length;
+        if length == 0 {
+            self.file = None;
+        }
+    }
+
+    /// Returns the non-empty parts.
+    fn parts(&self) -> impl Iterator<Item = SpoolPartReader<'_>> {
+        let starts = iter::once(0).chain(self.part_ends.iter().copied());
+        let ends = self.part_ends.iter().copied().chain([self.len()]);
+        let parts = starts.zip(ends).filter(|(start, end)| start < end);
+        parts.map(|(start, end)| SpoolPartReader {
+            spool: self,
+            bytes: start..end,
+        })
+    }
+}
+
+/// A reader over the changes in one group.
+struct SpoolPartReader<'s> {
+    spool: &'s Spool,
+    /// The range of the spool that has not been read yet.
+    bytes: Range<u64>,
+}
+
+impl Read for SpoolPartReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (spool, Range { start, end }) = (self.spool, self.bytes.clone());
+        let count = match &spool.file {
+            Some(file) if start < spool.file_len => {
+                let count = buffer.len().min((end.min(spool.file_len) - start) as usize);
+                file.read_exact_at(&mut buffer[..count], start)?;
+                count
+            }
+            _ if start == end => 0,
+            _ => (&spool.memory[(start - spool.file_len) as usize..(end - spool.file_len) as usize]).read(buffer)?,
+        };
+        self.bytes.start += count as u64;
+        Ok(count)
+    }
+}

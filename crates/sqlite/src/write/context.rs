@@ -1,0 +1,322 @@
+//! The state that the engine shares with the authorizer: the connection's settings, a summary of the schema, and the
+//! properties of the statement being prepared.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
+
+use command::request::SessionContext;
+use parking_lot::Mutex;
+use sql::Setting;
+
+use crate::callback_state::CallbackState;
+use crate::identifier;
+use crate::interrupt::Interrupt;
+use crate::open::DatabaseOptions;
+use crate::opened_tables::TableNames;
+
+/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
+pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
+
+/// A bit set of enabled [`Setting`]s.
+///
+/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
+/// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
+/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
+/// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct EnabledSettings(pub(crate) u8);
+
+impl EnabledSettings {
+    /// Returns whether `setting` is enabled.
+    pub(crate) fn has(self, setting: Setting) -> bool {
+        self.0 & 1 << setting as u8 != 0
+    }
+
+    /// Returns a copy with the settings that `session` has overridden.
+    pub(crate) fn overridden_by(self, session: &SessionContext) -> Self {
+        Setting::ALL.into_iter().fold(self, |settings, setting| {
+            session
+                .setting(setting.bit())
+                .map_or(settings, |on| settings.with(setting, on))
+        })
+    }
+
+    /// Returns a copy with `setting` enabled or disabled.
+    pub(crate) fn with(self, setting: Setting, on: bool) -> Self {
+        let bit = 1 << setting as u8;
+        Self(if on { self.0 | bit } else { self.0 & !bit })
+    }
+}
+
+/// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
+const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
+
+/// The virtual tables in the schema. All names and definitions are lowercase.
+#[derive(Default)]
+pub(super) struct VirtualTables {
+    /// `CREATE VIRTUAL TABLE` statements by table name.
+    pub(super) definitions: BTreeMap<String, String>,
+    /// Tables whose names suggest that they are shadow tables, e.g. `notes_data` for `notes`.
+    pub(super) shadow_candidates: BTreeSet<String>,
+    /// Tables that SQLite confirms to be shadow tables.
+    pub(super) shadow_tables: BTreeSet<String>,
+}
+
+impl VirtualTables {
+    /// Returns whether `table` starts with the name of a virtual table followed by an underscore.
+    pub(super) fn may_be_shadow_table(&self, table: &str) -> bool {
+        let mut prefixes = table.match_indices('_').map(|(end, _)| &table[..end]);
+        prefixes.any(|name| self.definitions.contains_key(name))
+    }
+
+    /// Returns whether `other` has the same virtual tables and shadow table candidates. If so, its shadow tables are
+    /// the same too, and the slow query for them can be skipped.
+    pub(super) fn has_same_shadow_candidates(&self, other: &Self) -> bool {
+        self.definitions == other.definitions && self.shadow_candidates == other.shadow_candidates
+    }
+}
+
+/// State shared between a writer and the authorizer on the writer's connection, such as the connection's settings and
+/// the flags of the statement being prepared.
+///
+/// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
+pub(crate) struct WriterContext {
+    /// The settings that are active on the connection.
+    settings: AtomicU8,
+    /// The settings as they will be after the PRAGMA being prepared has taken effect.
+    requested_settings: AtomicU8,
+    /// Set while an internal statement is being prepared or executed. The authorizer then allows everything.
+    pub(crate) is_internal: AtomicBool,
+    /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
+    pub(crate) allows_savepoints: AtomicBool,
+    /// Set during VACUUM, so that the authorizer allows the statements that VACUUM runs.
+    pub(crate) is_vacuuming: AtomicBool,
+    /// Set while a user statement is being prepared. SQLite can also call the authorizer during execution.
+    pub(crate) is_preparing: AtomicBool,
+    /// Set once the current transaction has changed the schema.
+    pub(crate) schema_changed: AtomicBool,
+    /// Set once the connection has enabled `case_sensitive_like`. Even after that setting is disabled again, SQLite
+    /// rejects LIKE in a new index, so the connection must not be used for another entry (invariant D3).
+    pub(crate) has_replaced_like: AtomicBool,
+    /// Flags of the statement being prepared.
+    flags: AtomicU32,
+    /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
+    denial_reason: Mutex<Option<&'static str>>,
+    /// Set if the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
+    /// and replicas batch entries differently, so each entry needs its own transaction.
+    pub(super) has_fts3_or_fts4_tables: AtomicBool,
+    /// Whether the schema has a `DEFERRABLE INITIALLY DEFERRED` foreign key.
+    pub(super) has_deferred_foreign_keys: AtomicBool,
+    /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
+    /// PRAGMA.
+    pub(crate) has_enforced_foreign_keys: AtomicBool,
+    pub(super) virtual_tables: Mutex<VirtualTables>,
+    /// The tables that user statements may be forbidden to open.
+    pub(super) protected_tables: Mutex<TableNames>,
+    pub(crate) interrupt: Interrupt,
+    pub(crate) callbacks: Arc<CallbackState>,
+    /// Whether the current entry may access the `quorlite run` tables.
+    pub(crate) allows_application_tables: AtomicBool,
+}
+
+/// Properties of a statement, collected by the authorizer while the statement is prepared.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StatementFlags(pub(crate) u32);
+
+impl StatementFlags {
+    /// The statement is INSERT, UPDATE or DELETE, and therefore updates `changes()`, unless [`Self::SCHEMA`] is also
+    /// set.
+    pub(crate) const DML: Self = Self(1);
+    /// The statement changes the schema.
+    pub(crate) const SCHEMA: Self = Self(1 << 1);
+    /// The statement changes the planner's statistics.
+    pub(crate) const STATISTICS: Self = Self(1 << 2);
+    /// The statement calls `changes()` or `total_changes()`.
+    pub(crate) const READS_CHANGE_COUNT: Self = Self(1 << 3);
+    /// The statement accesses a virtual table.
+    pub(crate) const VIRTUAL: Self = Self(1 << 4);
+    /// The statement may defer foreign key checks, e.g. by setting `defer_foreign_keys`.
+    pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
+    /// The statement may add a foreign key to the schema.
+    pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
+    /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
+    /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
+    /// TABLE … AS` runs an arbitrary query.
+    pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
+    /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
+    pub(crate) const PRAGMA: Self = Self(1 << 8);
+    /// The statement computes an FTS5 rank.
+    pub(crate) const FTS_RANK: Self = Self(1 << 9);
+    /// The statement is ALTER TABLE. SQLite may query `pragma_quick_check` as part of ALTER TABLE, so the authorizer
+    /// allows that table-valued function when this flag is set.
+    pub(crate) const ALTER_TABLE: Self = Self(1 << 10);
+    /// The statement is BEGIN.
+    pub(crate) const BEGIN: Self = Self(1 << 11);
+    /// The statement is COMMIT or END.
+    pub(crate) const COMMIT: Self = Self(1 << 12);
+    /// The statement is ROLLBACK.
+    pub(crate) const ROLLBACK: Self = Self(1 << 13);
+    /// The statement is a PRAGMA that changes a [`Setting`].
+    pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
+    /// The statement is DROP TABLE.
+    pub(crate) const DROP_TABLE: Self = Self(1 << 15);
+    /// The statement is CREATE VIEW.
+    pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
+    /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
+    pub(crate) const SAVEPOINT: Self = Self(1 << 18);
+    /// The statement is ROLLBACK TO.
+    pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
+    /// If the statement succeeds, its result may differ between nodes.
+    pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
+    /// The statement accesses `quorlite run` tables.
+    pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
+    /// The statement changes the TEMP schema instead of the main schema.
+    pub(crate) const TEMP: Self = Self(1 << 22);
+    /// The statement or one of its triggers contains a query, and can therefore contain a join.
+    pub(crate) const SELECT: Self = Self(1 << 23);
+    /// The statement is CREATE TRIGGER.
+    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
+    /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
+    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
+
+    /// Returns whether all flags in `other` are set.
+    pub(crate) fn has(self, other: Self) -> bool {
+        self.0 & other.0 == other.0
+    }
+
+    pub(crate) const fn union(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    /// Returns whether any flag in `other` is set.
+    pub(crate) fn has_any(self, other: Self) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    /// Returns whether the statement always needs a savepoint, because SQLite's automatic rollback of a failed
+    /// statement would not revert all of the statement's effects.
+    pub(crate) fn needs_savepoint(self) -> bool {
+        self.has_any(
+            Self::VIRTUAL
+                .union(Self::BEGIN)
+                .union(Self::DROP_TABLE)
+                .union(Self::ALTER_TABLE),
+        )
+    }
+
+    /// Returns whether the statement is BEGIN, COMMIT or ROLLBACK.
+    pub(crate) fn is_transaction_control(self) -> bool {
+        self.has_any(Self::BEGIN.union(Self::COMMIT).union(Self::ROLLBACK))
+    }
+}
+
+impl WriterContext {
+    pub(crate) fn new(options: &DatabaseOptions) -> Self {
+        let settings = EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys);
+        Self {
+            settings: AtomicU8::new(settings.0),
+            requested_settings: AtomicU8::new(settings.0),
+            is_internal: AtomicBool::new(false),
+            allows_savepoints: AtomicBool::new(false),
+            is_vacuuming: AtomicBool::new(false),
+            is_preparing: AtomicBool::new(false),
+            schema_changed: AtomicBool::new(false),
+            has_replaced_like: AtomicBool::new(false),
+            flags: AtomicU32::new(0),
+            denial_reason: Mutex::new(None),
+            has_fts3_or_fts4_tables: AtomicBool::new(false),
+            has_deferred_foreign_keys: AtomicBool::new(false),
+            has_enforced_foreign_keys: AtomicBool::new(false),
+            virtual_tables: Mutex::default(),
+            protected_tables: Mutex::default(),
+            interrupt: Interrupt::default(),
+            callbacks: Arc::new(CallbackState::new()),
+            allows_application_tables: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns whether the entry that just ran must be the last in its transaction. This is the case if the schema has
+    /// FTS3 or FTS4 tables, or has deferred foreign keys that were enforced in this transaction.
+    ///
+    /// If the database already contains orphaned rows, SQLite's count of deferred foreign key violations can become
+    /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
+    /// replica, but fail on a replica that applies it in a separate transaction.
+    pub(crate) fn needs_own_transaction(&self) -> bool {
+        let has_enforced_foreign_keys =
+            self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
+        self.has_fts3_or_fts4_tables.load(Relaxed)
+            || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
+    }
+
+    /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
+    pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
+        let is_internal_pragma =
+            (INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES)).any(|table| name.eq_ignore_ascii_case(table));
+        is_internal_pragma || identifier::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
+    }
+
+    /// Returns the settings that are active on the connection.
+    pub(crate) fn settings(&self) -> EnabledSettings {
+        EnabledSettings(self.settings.load(Relaxed))
+    }
+
+    pub(super) fn set_settings(&self, settings: EnabledSettings) {
+        self.settings.store(settings.0, Relaxed);
+    }
+
+    /// Records that the PRAGMA being prepared turns `setting` on or off.
+    pub(crate) fn request_setting(&self, setting: Setting, on: bool) {
+        let wanted = self.settings().with(setting, on);
+        self.requested_settings.store(wanted.0, Relaxed);
+    }
+
+    /// Returns the settings requested by the last PRAGMA with [`StatementFlags::CHANGES_SETTING`].
+    pub(crate) fn requested_settings(&self) -> EnabledSettings {
+        EnabledSettings(self.requested_settings.load(Relaxed))
+    }
+
+    /// Clears the flags and the denial reason before a statement is prepared.
+    pub(super) fn begin_prepare(&self) {
+        self.flags.store(0, Relaxed);
+        *self.denial_reason.lock() = None;
+        self.is_preparing.store(true, Relaxed);
+    }
+
+    /// Returns the flags collected since [`Self::begin_prepare`].
+    pub(super) fn end_prepare(&self) -> StatementFlags {
+        self.is_preparing.store(false, Relaxed);
+        StatementFlags(self.flags.load(Relaxed))
+    }
+
+    /// Sets `flags` for the statement being prepared.
+    pub(crate) fn add_flags(&self, flags: StatementFlags) {
+        self.flags.fetch_or(flags.0, Relaxed);
+    }
+
+    /// Returns whether `flags` are set for the statement being prepared.
+    pub(crate) fn has_flags(&self, flags: StatementFlags) -> bool {
+        StatementFlags(self.flags.load(Relaxed)).has(flags)
+    }
+
+    pub(crate) fn set_denial_reason(&self, reason: &'static str) {
+        *self.denial_reason.lock() = Some(reason);
+    }
+
+    /// Returns and clears the reason why the authorizer denied the statement. Returns `None` if no reason was recorded.
+    pub(crate) fn take_denial_reason(&self) -> Option<&'static str> {
+        self.denial_reason.lock().take()
+    }
+
+    pub(crate) fn is_virtual_table(&self, table: &str) -> bool {
+        let names = &self.virtual_tables.lock().definitions;
+        !names.is_empty() && names.contains_key(&table.to_ascii_lowercase())
+    }
+
+    /// Returns whether `table` is a shadow table, in which a virtual table stores its data.
+    pub(crate) fn is_shadow_table(&self, table: &str) -> bool {
+        let names = &self.virtual_tables.lock().shadow_tables;
+        !names.is_empty() && names.contains(&table.to_ascii_lowercase())
+    }
+}

@@ -1,0 +1,237 @@
+//! Splits a SQL dump from any program into statements. Memory use is bounded by the longest statement.
+
+use std::io::{self, Read};
+
+use sql::{Pragma, SplitState, Tokens};
+
+#[cfg(test)]
+mod tests;
+
+/// Minimum number of bytes per read from the source. Reads are larger while a long statement is being parsed.
+const READ_BYTES_MIN: usize = 64 * 1024;
+
+/// Number of bytes at the start of a dump that are searched for [`FOREIGN_DUMP_HEADERS`].
+const DIALECT_DETECTION_BYTES: usize = 1024;
+
+/// Header comments that identify dumps from other database systems, and the names of those systems.
+const FOREIGN_DUMP_HEADERS: [(&str, &str); 4] = [
+    ("-- MySQL dump", "MySQL"),
+    ("-- MariaDB dump", "MariaDB"),
+    ("-- phpMyAdmin SQL Dump", "MySQL"),
+    ("-- PostgreSQL database dump", "PostgreSQL"),
+];
+
+/// PRAGMAs that control how a node stores its database. Quorlite manages these settings itself, so the PRAGMAs are
+/// ignored when they appear in a dump.
+const STORAGE_PRAGMAS: [&str; 6] = [
+    "auto_vacuum",
+    "journal_mode",
+    "page_size",
+    "synchronous",
+    "wal_autocheckpoint",
+    "wal_checkpoint",
+];
+
+/// Splits a SQL dump of any size into statements.
+///
+/// Statement boundaries are the same as in SQLite's shell. [`DumpDirective`] recognizes the statements that only a dump
+/// may contain: storage PRAGMAs, and the schema rows that the shell writes for virtual tables. All other statements are
+/// left to SQLite.
+pub(crate) struct DumpParser<'r> {
+    source: &'r mut dyn Read,
+    statement_bytes_max: usize,
+    buffer: Vec<u8>,
+    /// Buffer offset where the current statement starts.
+    start: usize,
+    /// Buffer offset up to which the current statement has been tokenized.
+    scanned: usize,
+    state: SplitState,
+    at_eof: bool,
+    /// Number of newlines before `start`.
+    newlines: usize,
+    /// The 1-based line number of the most recently returned statement.
+    line: usize,
+    /// The database system that wrote the dump, if it was identified as something other than SQLite.
+    dialect: Option<&'static str>,
+}
+
+/// Why the next statement of a dump could not be read.
+#[derive(Debug)]
+pub(crate) enum DumpReadError {
+    /// Reading from the source failed.
+    Io(io::Error),
+    /// The dump is not valid UTF-8.
+    Encoding,
+    /// The dump contains a NUL character, which SQLite would treat as the end of the SQL.
+    Nul,
+    /// A statement exceeds the maximum length.
+    TooLong,
+}
+
+impl<'r> DumpParser<'r> {
+    /// Creates a parser that reads from `source` and limits the length of a statement to about `statement_bytes_max`
+    /// bytes. The limit is checked only when more input has to be read.
+    pub(crate) fn new(source: &'r mut dyn Read, statement_bytes_max: usize) -> Self {
+        Self {
+            source,
+            statement_bytes_max,
+            buffer: Vec::new(),
+            start: 0,
+            scanned: 0,
+            state: SplitState::Start,
+            at_eof: false,
+            newlines: 0,
+            line: 1,
+            dialect: None,
+        }
+    }
+
+    /// Returns a suffix for error messages, with the line of the last statement and a hint if the dump is from another
+    /// database system.
+    pub(crate) fn error_suffix(&self) -> String {
+        match (self.line, self.dialect) {
+            (1, None) => String::new(),
+            (line, None) => format!(" (line {line})"),
+            (line, Some(dialect)) => {
+                format!(
+                    " (line {line}; this is a dump of {dialect}, whose SQL dialect differs from SQLite's; convert \
+                     the dump to SQLite syntax first)"
+                )
+            }
+        }
+    }
+
+    /// Returns the next statement, including any comments before it, or `None` at the end of the dump. Trailing
+    /// whitespace is skipped, but a trailing comment is returned as a statement.
+    pub(crate) fn next_statement(&mut self) -> Result<Option<&str>, DumpReadError> {
+        let end = loop {
+            if let Some(end) = self.find_statement_end() {
+                break end;
+            }
+            if self.at_eof {
+                break self.buffer.len();
+            }
+            self.read_more()?;
+        };
+        let begin = std::mem::replace(&mut self.start, end);
+        self.scanned = end;
+        self.state = SplitState::Start;
+        let bytes = &self.buffer[begin..end];
+        self.line = 1 + self.newlines;
+        self.newlines += count_newlines(bytes);
+        let text = str::from_utf8(bytes).map_err(|_| DumpReadError::Encoding)?;
+        let before = text.len() - sql::tokenize(text).rest().len();
+        self.line += count_newlines(&bytes[..before]);
+        if text.contains('\0') {
+            return Err(DumpReadError::Nul);
+        }
+        let is_blank = |character: char| character.is_whitespace() || character == ';';
+        Ok((!text.trim_matches(is_blank).is_empty()).then_some(text))
+    }
+
+    fn read_more(&mut self) -> Result<(), DumpReadError> {
+        self.buffer.drain(..self.start);
+        self.scanned -= self.start;
+        self.start = 0;
+        if self.buffer.len() > self.statement_bytes_max {
+            return Err(DumpReadError::TooLong);
+        }
+        // An incomplete token is rescanned from its start after each read. Each read therefore at least doubles the
+        // buffered data, which keeps the total scanning time linear in the length of the token.
+        let read_bytes = self.buffer.len().max(READ_BYTES_MIN) as u64;
+        let read = (&mut *self.source)
+            .take(read_bytes)
+            .read_to_end(&mut self.buffer)
+            .map_err(DumpReadError::Io)?;
+        self.at_eof = read == 0;
+        if self.newlines == 0 && self.dialect.is_none() {
+            let head = String::from_utf8_lossy(&self.buffer[..self.buffer.len().min(DIALECT_DETECTION_BYTES)]);
+            let found = FOREIGN_DUMP_HEADERS.iter().find(|(begin, _)| head.contains(begin));
+            self.dialect = found.map(|(_, dialect)| *dialect);
+        }
+        Ok(())
+    }
+
+    /// Returns the offset after the semicolon that ends the current statement, or `None` if it is not in the buffer
+    /// yet.
+    fn find_statement_end(&mut self) -> Option<usize> {
+        loop {
+            let rest = &self.buffer[self.scanned..];
+            // A token at the end of the buffer may continue in input that has not been read yet.
+            let (kind, length) = sql::scan_token(rest).filter(|(_, length)| *length < rest.len() || self.at_eof)?;
+            self.scanned += length;
+            if kind.is_blank() {
+                continue;
+            }
+            let was_empty = self.state == SplitState::Start;
+            self.state = self.state.after(&rest[..length]);
+            match self.state {
+                SplitState::Start if was_empty => self.skip_empty_statement(),
+                SplitState::Start => return Some(self.scanned),
+                _ => {}
+            }
+        }
+    }
+
+    /// Skips an empty statement by moving `start` to the scan position, unless that would drop a comment.
+    fn skip_empty_statement(&mut self) {
+        let before = &self.buffer[self.start..self.scanned];
+        if before.iter().all(|byte| byte.is_ascii_whitespace() || *byte == b';') {
+            self.newlines += count_newlines(before);
+            self.start = self.scanned;
+        }
+    }
+}
+
+/// Counts the line breaks in `text`.
+fn count_newlines(text: &[u8]) -> usize {
+    text.iter().filter(|byte| **byte == b'\n').count()
+}
+
+/// A statement that needs special handling when a dump is loaded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DumpDirective<'q> {
+    /// `PRAGMA writable_schema=…`.
+    WritableSchema(bool),
+    /// VACUUM, or a PRAGMA for a storage setting that the cluster manages. Neither changes the content.
+    StorageOnly,
+    /// The `VALUES(…)` clause of an insert into `sqlite_schema`.
+    SchemaRow(&'q str),
+}
+
+impl<'q> DumpDirective<'q> {
+    /// Parses the single statement `sql`. Returns `None` if it needs no special handling.
+    pub(crate) fn parse(sql: &'q str) -> Option<Self> {
+        let mut words = sql::tokenize(sql.trim_end_matches(|end: char| end.is_whitespace() || end == ';'));
+        match words.next()?.to_ascii_lowercase().as_str() {
+            // VACUUM INTO writes to another file, so it cannot be ignored like a plain VACUUM.
+            "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
+            "pragma" => Self::parse_pragma(&Pragma::parse(sql)?),
+            "insert" => Self::parse_schema_row(words),
+            _ => None,
+        }
+    }
+
+    fn parse_pragma(pragma: &Pragma<'_>) -> Option<Self> {
+        match pragma.name.as_str() {
+            name if STORAGE_PRAGMAS.contains(&name) => Some(Self::StorageOnly),
+            "writable_schema" => Some(Self::WritableSchema(sql::parse_bool(pragma.value?))),
+            _ => None,
+        }
+    }
+
+    /// Recognizes a virtual table's schema row, but only in the exact form that SQLite's shell writes.
+    fn parse_schema_row(mut words: Tokens<'q>) -> Option<Self> {
+        if !words.accept("into") || !(words.accept("sqlite_schema") || words.accept("sqlite_master")) {
+            return None;
+        }
+        let columns = [
+            "(", "type", ",", "name", ",", "tbl_name", ",", "rootpage", ",", "sql", ")",
+        ];
+        if !columns.into_iter().all(|word| words.accept(word)) {
+            return None;
+        }
+        let values = words.rest();
+        words.accept("values").then_some(Self::SchemaRow(values))
+    }
+}
