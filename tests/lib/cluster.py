@@ -296,6 +296,37 @@ class Node:
         return digest.hexdigest()
 
 
+class MemoryCgroups:
+    """One memory cgroup (v1 or v2) per node. Creates none if this machine does not allow it."""
+
+    def __init__(self, megabytes):
+        self.bytes = megabytes << 20
+        self.created = []
+
+    def assign(self, node):
+        """Makes the node start in its own cgroup."""
+        for root, file in (("/sys/fs/cgroup/memory", "memory.limit_in_bytes"), ("/sys/fs/cgroup", "memory.max")):
+            group = pathlib.Path(root) / f"quorlite-{node.http_port}"
+            try:
+                group.mkdir()
+                self.created.append(group)
+                (group / file).write_text(str(self.bytes))
+            except OSError:
+                continue
+            launch = node.launch
+            enter = f'echo $$ > {group}/cgroup.procs && exec "$@"'
+            node.launch = lambda args: launch(["sh", "-c", enter, "sh", *args])
+            return
+
+    def remove(self):
+        for group in self.created:
+            try:
+                group.rmdir()
+            except OSError:
+                pass
+        self.created = []
+
+
 def check_one_cluster(nodes, timeout_s=60.0):
     """Waits until all nodes are ready and list each other as members. Returns their common cluster ID."""
     for node in nodes:

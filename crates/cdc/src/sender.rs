@@ -11,12 +11,14 @@ use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::json::changes::{ChangeView, PartCounter, write_gap};
 use http::json::writer::{JsonWriter, Pretty};
+use memory::Exhausted;
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
+use service::Service;
 use service::changes::{CdcSink, ChangeItem, ChangeReader};
-use service::{MemoryReservation, Service};
 use store::Node;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -71,6 +73,28 @@ enum DeliveryOutcome {
     Dropped,
     /// This node lost leadership or is shutting down.
     Interrupted,
+}
+
+impl Document {
+    /// Appends the changes in `item`. If they do not fit in memory, the document and `parts` are unchanged.
+    fn add_changes(&mut self, item: &ChangeItem, view: &ChangeView, parts: &mut PartCounter) -> Result<(), Exhausted> {
+        match item {
+            ChangeItem::Group(group) => {
+                let mut next_parts = *parts;
+                let is_written = self
+                    .json
+                    .try_write(|json| view.write_group(json, group, &mut next_parts))?;
+                self.groups += usize::from(is_written);
+                *parts = next_parts;
+            }
+            ChangeItem::Gap { from, to } => {
+                warn!(from, to, "row changes are missing and cannot be delivered");
+                write_gap(&mut self.json, *from, *to);
+                self.groups += 1;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl CdcSender {
@@ -129,15 +153,10 @@ impl CdcSender {
         }
         let mut reader = changes.read_after(changes.delivered());
         self.parts = PartCounter::default();
-        while let Some(document) = self.next_document(&mut reader, stop).await {
+        while let Some(mut document) = self.next_document(&mut reader, stop).await {
             let delivery = match document.groups {
                 0 => DeliveryOutcome::Delivered,
-                _ => {
-                    // Reserve twice the document's size, because each delivery attempt sends a copy of the document.
-                    let mut memory = MemoryReservation::default();
-                    memory.set(2 * document.json.out.len());
-                    self.deliver(document.json.out, stop).await
-                }
+                _ => self.deliver(document.json.out.take(), stop).await,
             };
             match delivery {
                 DeliveryOutcome::Delivered => changes.set_delivered(document.complete_through),
@@ -202,16 +221,15 @@ impl CdcSender {
     /// are available.
     fn fill_document(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
         while document.groups < self.config.batch_groups_max && document.json.out.len() < DOCUMENT_BYTES_TARGET {
-            let mut memory = MemoryReservation::default();
-            let Some(record) = reader.read_next(&self.view, &mut memory)? else {
-                document.complete_through = reader.position();
-                return Ok(true);
-            };
             if document.groups == 0 {
                 document.due = Instant::now() + self.config.batch_delay_max;
             }
-            self.add_change(document, &record);
+            let add = |item| document.add_changes(&item, &self.view, &mut self.parts);
+            let is_caught_up = reader.encode_next(&self.view, add)?.is_none();
             document.complete_through = reader.position();
+            if is_caught_up {
+                return Ok(true);
+            }
         }
         Ok(false)
     }
@@ -235,22 +253,8 @@ impl CdcSender {
         }
     }
 
-    fn add_change(&mut self, document: &mut Document, record: &ChangeItem) {
-        match record {
-            ChangeItem::Group(group) => {
-                let is_written = self.view.write_group(&mut document.json, group, &mut self.parts);
-                document.groups += usize::from(is_written);
-            }
-            ChangeItem::Gap { from, to } => {
-                warn!(from, to, "row changes are missing and cannot be delivered");
-                write_gap(&mut document.json, *from, *to);
-                document.groups += 1;
-            }
-        }
-    }
-
     /// Sends a document, and retries failed attempts according to the configured retry policy.
-    async fn deliver(&self, document: Vec<u8>, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
+    async fn deliver(&self, document: Bytes, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
         let cdc = self.service.cdc();
         let (mut attempts, mut backoff) = (0, self.config.backoff);
         loop {
@@ -301,7 +305,7 @@ impl CdcSender {
     }
 
     /// Sends a document once.
-    async fn send_once(&self, document: &[u8]) -> Result<(), String> {
+    async fn send_once(&self, document: &Bytes) -> Result<(), String> {
         let CdcEndpoint::Webhook { client, url } = &self.config.endpoint else {
             let mut out = io::stdout().lock();
             let written = out.write_all(document).and_then(|()| out.write_all(b"\n"));
@@ -309,7 +313,7 @@ impl CdcSender {
         };
         let request = client.post(url.clone()).header(CONTENT_TYPE, "application/json");
         let exchange = async {
-            let response = request.body(document.to_vec()).send().await?;
+            let response = request.body(document.clone()).send().await?;
             let status = response.status();
             // Read the whole body, so that the connection can be reused.
             response.bytes().await.map(|_| status)

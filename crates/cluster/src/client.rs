@@ -15,12 +15,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use memory::{Reservation, Share};
 use net::{BoxFuture, Channel, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest};
 use service::read::BodyStream;
 use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
-use service::{AccessControl, MemoryReservation, Permission, ResponseBody, TruncatedBody, into_reserved_bytes};
+use service::{AccessControl, Permission, ResponseBody, TruncatedBody};
 use store::member::Peer;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -694,17 +695,17 @@ impl ChunkReassembler {
         if !fragment.continues {
             return Ok(Some(fragment.bytes));
         }
-        let (mut chunk, mut memory) = (fragment.bytes.to_vec(), MemoryReservation::default());
+        let (mut chunk, mut memory) = (fragment.bytes.to_vec(), Reservation::new(Share::Results));
         loop {
             let Some(fragment) = self.next_fragment().await? else {
                 return Err(TruncatedBody("response ended in the middle of a chunk".to_owned()));
             };
             memory
-                .try_set(chunk.len() + fragment.bytes.len())
-                .map_err(TruncatedBody)?;
+                .try_resize(chunk.len() + fragment.bytes.len())
+                .map_err(|denied| TruncatedBody(denied.to_string()))?;
             chunk.extend_from_slice(&fragment.bytes);
             if !fragment.continues {
-                return Ok(Some(into_reserved_bytes(chunk)));
+                return Ok(Some(memory.into_bytes(chunk)));
             }
         }
     }

@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use memory::Share;
 use net::{BoxFuture, Channel, Duplex, increment_counter, read_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest, Operation};
@@ -352,10 +353,7 @@ impl Connection {
                 // The thread that applies log entries does not wait for replies to be sent, so large replies can
                 // accumulate here. If this reply does not fit within the memory limit, send it without its statement
                 // results.
-                if service::MemoryReservation::default()
-                    .try_set(service::reply_bytes(&reply))
-                    .is_err()
-                {
+                if Share::Results.reserve(service::reply_bytes(&reply)).is_err() {
                     reply = service::sql::reply_without_results(reply.index);
                 }
                 self.send_buffered(id, PayloadKind::Reply, encode_reply(reply)).await;
@@ -410,14 +408,14 @@ impl Connection {
     }
 }
 
-/// Encodes a reply. The returned buffer counts toward the node's read memory limit until it is dropped, which happens
+/// Encodes a reply. The returned buffer counts toward [`Share::Results`] until it is dropped, which happens
 /// once it has been sent.
 #[expect(
     clippy::needless_pass_by_value,
     reason = "the reply must be freed as soon as it is encoded"
 )]
 fn encode_reply(reply: impl Message) -> Bytes {
-    service::into_reserved_bytes(reply.encode_to_vec())
+    Share::Results.track(reply.encode_to_vec())
 }
 
 /// Sends a streamed response as a sequence of frames, subject to flow control.

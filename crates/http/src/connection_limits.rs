@@ -28,6 +28,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
+use memory::{Reservation, Share};
 use service::client_network;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
@@ -47,12 +48,12 @@ pub const PROGRESS_BYTES: usize = 4 * 1024;
 /// most seven eighths of the slots. Otherwise a client whose connections are all busy could lock out all other clients.
 const RESERVED_SLOTS_DIVISOR: usize = 8;
 
-/// The number of bytes of each request head that do not count against [`ALL_HEADS_BYTES_MAX`].
+/// The number of bytes of each request head that do not count against [`Share::Headers`].
 const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
 
-/// Total memory for all request heads, excluding the first [`UNCOUNTED_HEAD_BYTES`] of each. A request that would
-/// exceed this limit is rejected.
-const ALL_HEADS_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Maximum size of one read from a connection. hyper enlarges a connection's buffer whenever a read fills it, up to 1
+/// MiB, and keeps that buffer while the connection is idle. With this limit, the buffer stays at 64 KiB.
+const READ_BYTES_MAX: usize = 60 * 1024;
 
 /// A client that stops reading its response for this many seconds is disconnected. A streamed query result has its own,
 /// shorter timeout.
@@ -90,8 +91,6 @@ struct PortState {
     /// The stall timeout in seconds. Within each such period, a client that is sending a request head must either
     /// complete the head or send another [`PROGRESS_BYTES`] bytes of it.
     stall_max_s: u32,
-    /// Total size of all request heads, excluding the first [`UNCOUNTED_HEAD_BYTES`] of each.
-    heads_bytes: AtomicUsize,
 }
 
 /// A connection's slot, which is released on drop.
@@ -110,8 +109,8 @@ pub struct ConnectionState {
     idle_since_s: AtomicU32,
     /// Size of the request head received so far.
     head_bytes: AtomicUsize,
-    /// This connection's share of [`PortState::heads_bytes`].
-    reserved_bytes: AtomicUsize,
+    /// Covers a head that exceeds [`UNCOUNTED_HEAD_BYTES`].
+    head_memory: Mutex<Reservation>,
     /// Deadline for receiving more of the request head, in the time scale of [`PortState::now_s`]. It is 0 unless a
     /// head is being received.
     head_deadline_s: AtomicU32,
@@ -148,7 +147,6 @@ impl ConnectionLimiter {
             shared: Arc::new(PortState {
                 now_s: 1.into(),
                 stall_max_s,
-                heads_bytes: 0.into(),
             }),
             occupied: Mutex::default(),
             opened_at: Instant::now(),
@@ -276,7 +274,7 @@ impl ConnectionState {
             requests: 0.into(),
             idle_since_s: shared.now_s.load(Ordering::Relaxed).into(),
             head_bytes: 0.into(),
-            reserved_bytes: 0.into(),
+            head_memory: Mutex::new(Reservation::new(Share::Headers)),
             head_deadline_s: 0.into(),
             write_deadline_s: 0.into(),
             is_aborted: false.into(),
@@ -330,8 +328,8 @@ impl ConnectionState {
         self.is_aborted.load(Ordering::Acquire) || self.requests.load(Ordering::Acquire) & EVICTED_BIT != 0
     }
 
-    /// Records that `count` bytes were received. Returns false if the bytes belong to a request head and all heads
-    /// together now exceed [`ALL_HEADS_BYTES_MAX`].
+    /// Records that `count` bytes were received. Returns false if the bytes belong to a request head that
+    /// does not fit in memory.
     fn record_read(&self, count: usize) -> bool {
         if count == 0 || self.requests.load(Ordering::Relaxed) != 0 {
             return true;
@@ -344,12 +342,12 @@ impl ConnectionState {
             let deadline_s = self.shared.now_s.load(Ordering::Relaxed) + self.shared.stall_max_s;
             self.head_deadline_s.store(deadline_s, Ordering::Relaxed);
         }
-        let counted_bytes = bytes.saturating_sub(before.max(UNCOUNTED_HEAD_BYTES));
-        if counted_bytes == 0 {
-            return true;
-        }
-        self.reserved_bytes.fetch_add(counted_bytes, Ordering::Relaxed);
-        self.shared.heads_bytes.fetch_add(counted_bytes, Ordering::Relaxed) + counted_bytes <= ALL_HEADS_BYTES_MAX
+        // The read that completes a head can also contain the start of the body, so it may not be all head.
+        before <= UNCOUNTED_HEAD_BYTES || self.lock_head_memory().try_resize(bytes).is_ok()
+    }
+
+    fn lock_head_memory(&self) -> MutexGuard<'_, Reservation> {
+        self.head_memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts the write deadline when a write blocks, and clears the deadline when a write completes.
@@ -365,10 +363,8 @@ impl ConnectionState {
 
     /// Releases the memory that was counted for the last request's head.
     fn release_head(&self) {
-        self.head_bytes.store(0, Ordering::Relaxed);
-        if self.reserved_bytes.load(Ordering::Relaxed) > 0 {
-            let reserved_bytes = self.reserved_bytes.swap(0, Ordering::Relaxed);
-            self.shared.heads_bytes.fetch_sub(reserved_bytes, Ordering::Relaxed);
+        if self.head_bytes.swap(0, Ordering::Relaxed) > UNCOUNTED_HEAD_BYTES {
+            self.lock_head_memory().resize(0);
         }
     }
 }
@@ -377,12 +373,6 @@ impl ConnectionState {
 impl Default for ConnectionState {
     fn default() -> Self {
         Self::new(Arc::default())
-    }
-}
-
-impl Drop for ConnectionState {
-    fn drop(&mut self) {
-        self.release_head();
     }
 }
 
@@ -450,7 +440,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for MonitoredStream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let before = buffer.filled().len();
-        let read = Pin::new(&mut this.stream).poll_read(context, buffer);
+        let read = if buffer.remaining() <= READ_BYTES_MAX {
+            Pin::new(&mut this.stream).poll_read(context, buffer)
+        } else {
+            let mut part = ReadBuf::new(buffer.initialize_unfilled_to(READ_BYTES_MAX));
+            let read = Pin::new(&mut this.stream).poll_read(context, &mut part);
+            let count = part.filled().len();
+            buffer.advance(count);
+            read
+        };
         if read.is_pending() {
             this.register_waker(context);
         }

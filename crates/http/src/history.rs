@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use memory::ProcessMemory;
 use serde::Serialize;
 use serde_json::{Value, json};
 use service::node::{BUCKET_BOUNDS_US, Role};
@@ -31,7 +32,7 @@ struct MetricsSample {
     reads_total: u64,
     log_bytes: u64,
     database_bytes: u64,
-    resident_memory_bytes: u64,
+    resident_memory_bytes: usize,
     /// Histogram of write durations, with the bounds in [`BUCKET_BOUNDS_US`]. The last bucket counts the writes above
     /// the highest bound.
     execute_duration_buckets: Vec<u64>,
@@ -94,7 +95,7 @@ impl MetricsSample {
             reads_total: metrics.reads.iter().map(|reads| reads.load(Ordering::Relaxed)).sum(),
             log_bytes: status.log_bytes,
             database_bytes: bytes("") + bytes("-wal"),
-            resident_memory_bytes: read_memory_usage().resident,
+            resident_memory_bytes: ProcessMemory::read().resident,
             execute_duration_buckets: execute.snapshot().counts.to_vec(),
             follower_lag_entries: status
                 .matched
@@ -102,29 +103,5 @@ impl MetricsSample {
                 .map(|(name, matched)| (name.clone(), lag(matched)))
                 .collect(),
         })
-    }
-}
-
-/// The process's memory usage in bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MemoryUsage {
-    /// The resident set size.
-    pub resident: u64,
-    /// The size of the virtual address space.
-    pub virtual_size: u64,
-}
-
-/// Reads this process's memory usage from `/proc`. Unavailable values are 0.
-pub fn read_memory_usage() -> MemoryUsage {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    // The lines look like `VmRSS:    11876 kB`.
-    let bytes = |name: &str| {
-        let value = status.lines().find_map(|line| line.strip_prefix(name))?;
-        let kilobytes: u64 = value.split_whitespace().next()?.parse().ok()?;
-        Some(kilobytes * 1024)
-    };
-    MemoryUsage {
-        resident: bytes("VmRSS:").unwrap_or(0),
-        virtual_size: bytes("VmSize:").unwrap_or(0),
     }
 }

@@ -4,6 +4,7 @@
 //! and [`changes`] encodes row changes.
 
 pub mod changes;
+mod large_row;
 pub mod reader;
 pub mod results;
 pub mod writer;

@@ -35,17 +35,13 @@ use std::time::{Duration, Instant, SystemTime};
 
 use service::Service;
 use service::node::Config;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 
 #[cfg(test)]
 mod tests;
-
-/// Upper limit of the memory budget for buffered request bodies. The budget normally equals the node's read memory
-/// limit, so this cap matters only on machines with a lot of memory. Streamed bodies are not counted.
-const BODY_MEMORY_BYTES_MAX: u64 = 2 << 30;
 
 /// The ALPN protocols advertised in the TLS handshake, in order of preference.
 const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
@@ -94,11 +90,6 @@ pub struct ApiState {
     pub started: SystemTime,
     /// The monotonic time when the process started.
     pub started_at: Instant,
-    /// The memory budget for request bodies, with one permit per byte.
-    body_memory: Arc<Semaphore>,
-    /// The total number of permits in `body_memory`. This equals the read memory limit, capped at
-    /// [`BODY_MEMORY_BYTES_MAX`], but is always enough for one body of the maximum size.
-    body_memory_bytes_max: usize,
     last_backup: Mutex<Option<SystemTime>>,
     /// Metric samples from the last 15 minutes, for the console's charts.
     pub(crate) history: Arc<MetricsHistory>,
@@ -112,16 +103,11 @@ pub struct ApiState {
 impl ApiState {
     /// Creates the API state for `service`.
     pub fn new(options: ApiOptions, service: Service) -> Self {
-        let largest_body_bytes = options.body_bytes_max.saturating_add(json::reader::OVERHEAD_BYTES_MAX);
-        let budget_bytes = service::read_memory_max().min(BODY_MEMORY_BYTES_MAX) as usize;
-        let body_memory_bytes_max = budget_bytes.max(largest_body_bytes).min(Semaphore::MAX_PERMITS);
         Self {
             options,
             service,
             started: SystemTime::now(),
             started_at: Instant::now(),
-            body_memory: Arc::new(Semaphore::new(body_memory_bytes_max)),
-            body_memory_bytes_max,
             last_backup: Mutex::default(),
             history: Arc::default(),
             live_queries: LiveQueries::default(),
@@ -144,18 +130,6 @@ impl ApiState {
     /// Returns a receiver whose value becomes `true` when the node begins to stop.
     pub(crate) fn subscribe_to_stop(&self) -> watch::Receiver<bool> {
         self.is_stopping.subscribe()
-    }
-
-    /// Reserves `bytes` of the memory budget for request bodies. Returns `None` if the budget is exhausted.
-    pub fn reserve_body_memory(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let bytes = u32::try_from(bytes).ok()?;
-        Arc::clone(&self.body_memory).try_acquire_many_owned(bytes).ok()
-    }
-
-    /// Returns the memory that is currently reserved for buffered request bodies, including their estimated parsing
-    /// overhead.
-    pub fn reserved_body_bytes(&self) -> usize {
-        self.body_memory_bytes_max - self.body_memory.available_permits()
     }
 
     /// Records that a backup was served at `time`.

@@ -16,22 +16,25 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
 use command::changes::Change;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
+use memory::{Exhausted, OutputBuffer, Reservation, Share};
+use prost::Message;
 use service::changes::{ChangeItem, ChangeReader, WithoutValues};
-use service::read::run_cpu_bound;
+use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{
-    Caller, CallerIdentity, EncodeError, Error, FailureKind, MemoryReservation, ReadConsistency, ReadLevel,
-    ResponseBody, ResultEncoder, Service, SqlRequest,
+    Caller, CallerIdentity, EncodeError, Error, FailureKind, ReadConsistency, ReadLevel, ResponseBody, ResultEncoder,
+    Service, SqlRequest,
 };
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::json::changes::{FeedMessage, write_cell};
 use crate::json::results::VISIBLE_INDEX_QUERY;
-use crate::json::writer::{JsonWriter, Pretty, value_bytes_max};
+use crate::json::writer::JsonWriter;
 
 #[cfg(test)]
 mod tests;
@@ -56,9 +59,8 @@ const RUN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a live query's result. The result is kept in memory so that it can be compared with the next one.
 const RESULT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Estimated memory that each row needs in addition to its JSON, including the memory for comparing it with the
-/// previous result.
-const ROW_OVERHEAD_BYTES: usize = 128;
+/// Maximum number of key columns, which is SQLite's limit on the columns of a result.
+const KEY_COLUMNS_MAX: usize = 2000;
 
 /// Maximum size of the unread row changes that a live query scans to decide whether to rerun. If there are more, the
 /// query reruns without scanning them, because otherwise every live query would scan an entire bulk write.
@@ -89,8 +91,18 @@ pub(crate) trait MessageSource: Send + 'static {
 /// users are allowed to read the same tables.
 #[derive(Default)]
 pub struct LiveQueries {
-    by_query_key: Mutex<HashMap<String, Weak<LiveQuery>>>,
+    by_query_key: Arc<QueriesByKey>,
     rate_limiter: Arc<MessageRateLimiter>,
+}
+
+type QueriesByKey = Mutex<HashMap<Arc<QueryKey>, Weak<LiveQuery>>>;
+
+/// What subscriptions must have in common to share a query.
+#[derive(PartialEq, Eq, Hash)]
+struct QueryKey {
+    encoded_statement: Vec<u8>,
+    key_columns: String,
+    tables: Option<Arc<[String]>>,
 }
 
 /// Limits the combined message rate of all live queries on a node. Each message advances the stored instant by
@@ -112,6 +124,18 @@ struct LiveQuery {
     versions: watch::Receiver<Arc<ResultVersion>>,
     /// The log index up to which the latest result is known to be current, or 0 before the query has run.
     current_through: watch::Receiver<u64>,
+    key: Arc<QueryKey>,
+    registry: Arc<QueriesByKey>,
+}
+
+impl Drop for LiveQuery {
+    fn drop(&mut self) {
+        let mut queries = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        // A new subscription may already have replaced this query.
+        if queries.get(&self.key).is_some_and(|query| query.strong_count() == 0) {
+            queries.remove(&self.key);
+        }
+    }
 }
 
 /// One result of a query, and its difference from the previous result.
@@ -121,7 +145,7 @@ struct ResultVersion {
     result: Result<ResultSet, String>,
     /// The encoded message that describes the difference from the previous version. It is sent to the subscribers that
     /// last received that version.
-    diff: Vec<u8>,
+    diff: Bytes,
 }
 
 #[derive(Default)]
@@ -133,7 +157,8 @@ struct ResultSet {
     rows: Vec<Row>,
     /// The approximate JSON size of the rows.
     bytes: u64,
-    memory: MemoryReservation,
+    /// Covers the rows.
+    memory: Option<Reservation>,
 }
 
 fn result_bytes(result: &Result<ResultSet, String>) -> u64 {
@@ -144,8 +169,8 @@ fn result_bytes(result: &Result<ResultSet, String>) -> u64 {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Row {
     /// The values of the row's key columns, or empty if the client specified no key.
-    key: Vec<u8>,
-    json: Vec<u8>,
+    key: Bytes,
+    json: Bytes,
 }
 
 /// A client's subscription to a query.
@@ -181,19 +206,26 @@ impl Subscription {
                 ));
             }
         };
+        if key.split(',').count() > KEY_COLUMNS_MAX {
+            return Err(rejection_error("the key parameter names too many columns"));
+        }
         service.enable_change_capture(caller.timeout).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
         let tables = caller.identity.tables().cloned();
-        // Equal statements have equal `Debug` output, so it can serve as a map key.
-        let query_key = format!("{statement:?} {key} {tables:?}");
+        let query_key = QueryKey {
+            encoded_statement: statement.encode_to_vec(),
+            key_columns: key.to_owned(),
+            tables: tables.clone(),
+        };
         let live_query = {
             let mut live_queries = queries.by_query_key.lock().unwrap_or_else(PoisonError::into_inner);
-            live_queries.retain(|_, live_query| live_query.strong_count() > 0);
             match live_queries.get(&query_key).and_then(Weak::upgrade) {
                 Some(live_query) => live_query,
                 None => {
-                    let live_query = start_live_query(service, queries, caller, statement.clone(), key)?;
-                    live_queries.insert(query_key, Arc::downgrade(&live_query));
+                    let live_query = start_live_query(service, queries, caller, statement, query_key)?;
+                    // `insert` alone would keep the key of a query that is being dropped.
+                    live_queries.remove(&live_query.key);
+                    live_queries.insert(Arc::clone(&live_query.key), Arc::downgrade(&live_query));
                     live_query
                 }
             }
@@ -294,28 +326,41 @@ fn start_live_query(
     service: &Service,
     queries: &LiveQueries,
     caller: &Caller,
-    statement: Statement,
-    key: &str,
+    statement: &Statement,
+    key: QueryKey,
 ) -> Result<Arc<LiveQuery>, Error> {
+    // The statement and the key columns are kept in the key and in the runner.
+    let bytes = 2 * (key.encoded_statement.len() + statement.overhead_bytes() + key.key_columns.len());
+    let memory = Share::Subscriptions
+        .reserve(bytes)
+        .map_err(|denial| match denial.is_too_large {
+            true => Error::new(FailureKind::TooLarge, denial.to_string()),
+            false => Error::new(FailureKind::Busy, denial.to_string()),
+        })?;
+    // Nothing may fail once the query exists, because the caller holds the lock that dropping it takes.
+    let reader = service.change_log()?.read_after(service.status()?.applied.0);
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
         result: Ok(ResultSet::default()),
-        diff: Vec::new(),
+        diff: Bytes::new(),
     }));
     let (current_through_sender, current_through) = watch::channel(0);
     let live_query = Arc::new(LiveQuery {
         versions,
         current_through,
+        key: Arc::new(key),
+        registry: Arc::clone(&queries.by_query_key),
     });
     let runner = LiveQueryRunner {
-        reader: service.change_log()?.read_after(service.status()?.applied.0),
+        reader,
+        _memory: memory,
         service: service.clone(),
         caller: Caller {
             identity: caller.identity.clone(),
             ..Caller::internal(RUN_TIMEOUT)
         },
-        statement,
-        key: key.to_owned(),
+        statement: statement.clone(),
+        key: live_query.key.key_columns.clone(),
         tables: None,
         versions: version_sender,
         current_through: current_through_sender,
@@ -333,6 +378,7 @@ struct LiveQueryRunner {
     caller: Caller,
     statement: Statement,
     key: String,
+    _memory: Reservation,
     reader: ChangeReader,
     /// Lowercase names of the tables that the query reads. `None` if they are unknown, in which case any change
     /// triggers a rerun.
@@ -382,7 +428,7 @@ impl LiveQueryRunner {
         let (mut is_changed, mut is_schema_changed) = (false, false);
         loop {
             is_schema_changed |= self.reader.skip_backlog(BACKLOG_BYTES_MAX);
-            match self.reader.read_next(&WithoutValues, &mut MemoryReservation::default()) {
+            match self.reader.read_next(&WithoutValues) {
                 Ok(Some(ChangeItem::Group(group))) => {
                     let is_schema = |change: &Change| !change.sql.is_empty();
                     // Compare schema changes with `applied_before_run` instead of `result_index`. A schema change can
@@ -529,31 +575,27 @@ impl LiveQueryRunner {
             Busy | NoLeader | NotOpen | NotReady => None,
             _ => Some(error.to_string()),
         });
-        let mut memory = MemoryReservation::default();
-        let lines = match served?.response {
-            ResponseBody::Complete(bytes) => bytes.to_vec(),
-            ResponseBody::Stream(mut chunks) => {
-                let (mut lines, mut rows) = (Vec::new(), 0);
-                while let Some(chunk) = chunks.next().await {
-                    let chunk = chunk.map_err(|broken| Some(broken.0))?;
-                    let bytes = lines.len() + chunk.len();
-                    if bytes > RESULT_BYTES_MAX {
-                        return Err(Some(format!(
-                            "the result exceeds the live query limit of {} MiB; select fewer rows or columns",
-                            RESULT_BYTES_MAX >> 20
-                        )));
-                    }
-                    rows += chunk.split(|byte| *byte == b'\n').count();
-                    // Reserve twice the size, because the diff message may contain a second copy of each row.
-                    memory.try_set(2 * bytes + rows * ROW_OVERHEAD_BYTES).map_err(Some)?;
-                    lines.extend_from_slice(&chunk);
-                }
-                lines
-            }
+        let mut chunks = match served?.response {
+            ResponseBody::Complete(bytes) => stream::iter([Ok(bytes)]).boxed(),
+            ResponseBody::Stream(chunks) => chunks,
         };
-        let mut results = run_cpu_bound(lines.len() as u64, || parse_results(&lines));
+        let (mut lines, mut memory) = (Vec::new(), Reservation::new(Share::Subscriptions));
+        while let Some(chunk) = chunks.next().await {
+            let chunk = chunk.map_err(|broken| Some(broken.0))?;
+            if lines.len() + chunk.len() > RESULT_BYTES_MAX {
+                return Err(Some(format!(
+                    "the result exceeds the live query limit of {} MiB; select fewer rows or columns",
+                    RESULT_BYTES_MAX >> 20
+                )));
+            }
+            let rows = chunk.split(|byte| *byte == b'\n').count();
+            let reserved = memory.try_grow(chunk.len() + rows * size_of::<Row>());
+            reserved.map_err(|denial| Some(denial.to_string()))?;
+            lines.extend_from_slice(&chunk);
+        }
+        let mut results = run_cpu_bound(lines.len() as u64, || parse_results(&lines.into()));
         if let Some(Ok(first)) = results.first_mut() {
-            first.memory = memory;
+            first.memory = Some(memory);
         }
         Ok(results)
     }
@@ -588,7 +630,7 @@ struct ResultLineEncoder {
     key: Vec<String>,
     /// Positions of the key columns.
     key_positions: Vec<usize>,
-    out: Vec<u8>,
+    out: OutputBuffer,
 }
 
 const COLUMNS_TAG: u8 = b'C';
@@ -601,7 +643,7 @@ impl ResultLineEncoder {
         Self {
             key: split_key_columns(key),
             key_positions: Vec::new(),
-            out: Vec::new(),
+            out: OutputBuffer::default(),
         }
     }
 
@@ -659,33 +701,30 @@ impl RowSink for ResultLineEncoder {
 }
 
 impl ResultEncoder for ResultLineEncoder {
-    fn pending_bytes(&self) -> usize {
-        self.out.len()
+    fn has_full_chunk(&self) -> bool {
+        self.out.len() >= CHUNK_BYTES
     }
 
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        let key = self.key_positions.iter().map(|position| &cells[*position]);
-        key.chain(cells).copied().map(value_bytes_max).sum()
+    fn large_row(&mut self, cells: &[CellRef<'_>], _: usize) -> Result<ControlFlow<()>, Exhausted> {
+        self.out.begin_attempt();
+        let flow = self.row(cells);
+        self.out.end_attempt().map(|()| flow)
     }
 
-    fn reserve(&mut self, bytes: usize) {
-        self.out.reserve(bytes);
+    fn take(&mut self) -> Bytes {
+        self.out.take()
     }
 
-    fn take(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.out)
-    }
-
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+    fn finish(mut self, end: ReadEnd) -> Result<Bytes, EncodeError> {
         match end.error {
             Some(error) => Err(EncodeError(error)),
-            None => Ok(self.out),
+            None => Ok(self.out.take()),
         }
     }
 }
 
 /// Parses the output of [`ResultLineEncoder`] into one result per statement.
-fn parse_results(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
+fn parse_results(lines: &Bytes) -> Vec<Result<ResultSet, String>> {
     let mut results = Vec::new();
     let mut result = ResultSet::default();
     for line in lines.split(|byte| *byte == b'\n') {
@@ -695,8 +734,8 @@ fn parse_results(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
                 let tab = row.iter().position(|byte| *byte == b'\t').unwrap_or(0);
                 result.bytes += row.len() as u64;
                 result.rows.push(Row {
-                    key: row[..tab].to_vec(),
-                    json: row[tab + 1..].to_vec(),
+                    key: lines.slice_ref(&row[..tab]),
+                    json: lines.slice_ref(&row[tab + 1..]),
                 });
             }
             Some((&END_TAG, _)) => results.push(Ok(std::mem::take(&mut result))),
@@ -711,8 +750,8 @@ fn parse_results(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
 }
 
 /// Returns the message that contains a full result.
-fn make_full_result_message(result: &Result<ResultSet, String>) -> Vec<u8> {
-    let mut json = JsonWriter::new(Pretty::No);
+fn make_full_result_message(result: &Result<ResultSet, String>) -> Bytes {
+    let mut json = JsonWriter::appending_to(OutputBuffer::new(Share::Subscriptions, 0));
     json.begin_object();
     match result {
         Ok(result) => {
@@ -728,14 +767,14 @@ fn make_full_result_message(result: &Result<ResultSet, String>) -> Vec<u8> {
         }
     }
     json.end_object();
-    json.out
+    json.out.take()
 }
 
-/// Returns the message with the difference between two results, or an empty vector if there is none.
-fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, String>) -> Vec<u8> {
+/// Returns the message with the difference between two results, or no bytes if there is none.
+fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, String>) -> Bytes {
     let (Ok(old), Ok(new)) = (before, after) else {
         return match (before, after) {
-            (Err(before), Err(after)) if before == after => Vec::new(),
+            (Err(before), Err(after)) if before == after => Bytes::new(),
             (_, _) => make_full_result_message(after),
         };
     };
@@ -760,20 +799,19 @@ fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSe
         }
     }
     if added.is_empty() && removed.is_empty() {
-        return Vec::new();
+        return Bytes::new();
     }
     // A row that was removed and added with the same key is reported as changed.
     let removed_keys: BTreeSet<&[u8]> = removed
         .iter()
-        .map(|row| row.key.as_slice())
+        .map(|row| &row.key[..])
         .filter(|key| !key.is_empty())
         .collect();
-    let (changed, added): (Vec<&Row>, Vec<&Row>) = added
-        .into_iter()
-        .partition(|row| removed_keys.contains(row.key.as_slice()));
-    let changed_keys: BTreeSet<&[u8]> = changed.iter().map(|row| row.key.as_slice()).collect();
-    removed.retain(|row| !changed_keys.contains(row.key.as_slice()));
-    let mut json = JsonWriter::new(Pretty::No);
+    let (changed, added): (Vec<&Row>, Vec<&Row>) =
+        added.into_iter().partition(|row| removed_keys.contains(&row.key[..]));
+    let changed_keys: BTreeSet<&[u8]> = changed.iter().map(|row| &row.key[..]).collect();
+    removed.retain(|row| !changed_keys.contains(&row.key[..]));
+    let mut json = JsonWriter::appending_to(OutputBuffer::new(Share::Subscriptions, 0));
     json.begin_object();
     json.key("index");
     json.integer(new.index);
@@ -783,7 +821,7 @@ fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSe
         }
     }
     json.end_object();
-    json.out
+    json.out.take()
 }
 
 fn write_rows(json: &mut JsonWriter, name: &str, rows: &[&Row]) {

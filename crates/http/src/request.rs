@@ -3,7 +3,7 @@
 //! An [`ApiRequest`] has the validated query string ([`Params`]), the headers and the [`RequestBody`]. Writes may carry
 //! an idempotency key ([`parse_idempotency_key`]).
 //!
-//! Most endpoints buffer the whole body, which counts against a memory budget that all requests share. Uploads of
+//! Most endpoints buffer the whole body, which counts against [`Share::Requests`]. Uploads of
 //! unlimited size, such as `/db/load`, are streamed through a [`ChunkReader`] instead.
 
 use std::borrow::Cow;
@@ -18,12 +18,12 @@ use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
+use memory::{Exhausted, Reservation, Share};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
 use service::{Caller, ReadLevel, Service};
 use tokio::runtime::Handle;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
@@ -40,12 +40,8 @@ mod tests {
     mod params;
 }
 
-/// The error message when the memory budget for request bodies is exhausted.
-const BODY_MEMORY_EXHAUSTED_MESSAGE: &str = "the node has reached its memory limit for request bodies; try again later";
-
-/// Bodies up to this size, including parsing overhead, are accepted even when the memory budget is exhausted. Large
-/// requests therefore cannot starve small ones.
-const SMALL_BODY_BYTES: usize = 16 * 1024;
+/// A body that needs at most this much memory is not counted, so that other requests can never starve it.
+const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
@@ -77,8 +73,8 @@ pub struct ApiRequest {
     pub caller: Caller,
     /// The body, or `None` if it is empty or has been consumed.
     pub body: Option<Box<RequestBody>>,
-    /// This body's reservation in the memory budget for request bodies.
-    pub reservation: Option<OwnedSemaphorePermit>,
+    /// Covers the body and its parsed form.
+    pub memory: Reservation,
 }
 
 impl ApiRequest {
@@ -116,23 +112,36 @@ impl ApiRequest {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
+        let memory_bytes_max = Share::Requests.reservation_max() / 2;
+        let received = self.receive_body(&mut body, bytes_max.min(memory_bytes_max)).await;
+        if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max) {
+            // Most clients read the response only after they have sent the whole body. Closing the connection now would
+            // turn a clear rejection into a write with an unknown outcome.
+            self.memory.resize(0);
+            while let Ok(Some(_)) = body.next().await {}
+        }
+        received
+    }
+
+    async fn receive_body(&mut self, body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiResponse> {
+        let declared_length = self.content_length().unwrap_or(0);
         let mut first_frame = Bytes::new();
         let mut combined: Vec<u8> = Vec::new();
         while let Some(data) = body.next().await.map_err(body_error)? {
-            if first_frame.len() + combined.len() + data.len() > bytes_max {
+            let length = first_frame.len() + combined.len() + data.len();
+            if length.max(declared_length) > bytes_max {
                 let text = format!("request body is longer than {bytes_max} bytes");
                 return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
             }
-            if !self.reserve_memory(data.len(), first_frame.len() + combined.len()) {
-                return Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE));
-            }
+            // The body is in memory twice, as text and in parsed form.
+            self.reserve_memory(2 * length)?;
             if first_frame.is_empty() && combined.is_empty() {
                 // Most bodies arrive in a single frame, which needs no copy.
                 first_frame = data;
                 continue;
             }
             if combined.is_empty() {
-                combined.reserve(self.content_length().unwrap_or(0).min(bytes_max));
+                combined.reserve(declared_length);
                 combined.extend_from_slice(&std::mem::take(&mut first_frame));
             }
             combined.extend_from_slice(&data);
@@ -143,22 +152,15 @@ impl ApiRequest {
             combined.into()
         };
         let overhead = run_cpu_bound(body.len() as u64 / 32, || estimate_parsing_overhead(&body));
-        match overhead == 0 || self.reserve_memory(overhead, body.len()) {
-            true => Ok(body),
-            false => Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE)),
-        }
+        self.reserve_memory(2 * body.len() + overhead)?;
+        Ok(body)
     }
 
-    /// Reserves another `bytes` from the memory budget for request bodies. `received_bytes` is the size of the body so
-    /// far. Returns false if the budget is exhausted and the body exceeds [`SMALL_BODY_BYTES`]; the request must then
-    /// be rejected.
-    fn reserve_memory(&mut self, bytes: usize, received_bytes: usize) -> bool {
-        match (self.state.reserve_body_memory(bytes), &mut self.reservation) {
-            (Some(reservation), Some(reserved)) => reserved.merge(reservation),
-            (Some(reservation), None) => self.reservation = Some(reservation),
-            (None, _) => return received_bytes + bytes <= SMALL_BODY_BYTES,
+    fn reserve_memory(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        match bytes <= UNCOUNTED_BYTES_MAX {
+            true => Ok(()),
+            false => self.memory.try_resize(bytes),
         }
-        true
     }
 
     /// Returns the body length that the client declared in `Content-Length`, or `None` if the header is missing or

@@ -13,7 +13,8 @@ use command::request::RequestFailure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{TruncatedBody, into_reserved_bytes};
+use memory::{Exhausted, OutputBuffer, Share};
+use service::TruncatedBody;
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
@@ -143,7 +144,23 @@ impl From<Bytes> for Payload {
 
 impl From<Vec<u8>> for Payload {
     fn from(bytes: Vec<u8>) -> Self {
-        into_reserved_bytes(bytes).into()
+        Share::Results.track(bytes).into()
+    }
+}
+
+impl From<OutputBuffer> for Payload {
+    fn from(mut buffer: OutputBuffer) -> Self {
+        buffer.take().into()
+    }
+}
+
+/// Rejects a request that has not been executed: with status 503 if a retry can succeed, and otherwise with 413.
+impl From<Exhausted> for ApiResponse {
+    fn from(denial: Exhausted) -> Self {
+        match denial.is_too_large {
+            true => Self::failure(StatusCode::PAYLOAD_TOO_LARGE, denial),
+            false => retry_later(denial),
+        }
     }
 }
 

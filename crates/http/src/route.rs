@@ -19,6 +19,7 @@ use hyper::header::{
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
+use memory::{Reservation, Share};
 use net::BoxFuture;
 use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
@@ -149,7 +150,7 @@ pub async fn dispatch(
         params,
         caller,
         body,
-        reservation: None,
+        memory: Reservation::new(Share::Requests),
     };
     let admitted = admission.await;
     if request.service().access().is_enabled() {

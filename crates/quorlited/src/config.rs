@@ -41,6 +41,8 @@ pub struct Config {
     pub backups: BackupConfigPaths,
     /// The value of `-cdc-config`. Empty if CDC is disabled.
     pub cdc: String,
+    /// The value of `-memory-limit` in bytes, or `None` if the limit is to be detected.
+    pub memory_limit: Option<usize>,
     /// Graceful shutdown settings.
     pub shutdown: ShutdownConfig,
     /// The log level: `-raft-log-level` in upper case.
@@ -174,6 +176,9 @@ impl Config {
             service: build_service_options(parsed, &identity),
             users_file: path_flag_value(parsed, "auth"),
             audit_log: path_flag_value(parsed, "audit-log"),
+            memory_limit: usize::try_from(parsed.uint("memory-limit"))
+                .ok()
+                .filter(|bytes| *bytes > 0),
             http: HttpConfig {
                 bind: bind_address(parsed.text("http-addr")),
                 advertised: identity.http_advertised,
@@ -739,6 +744,10 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
     reject_if(
         parsed.uint("http-max-body") == 0,
         "-http-max-body must be greater than 0",
+    )?;
+    reject_if(
+        (1..64 << 20).contains(&parsed.uint("memory-limit")),
+        "-memory-limit is in bytes and must be 0 or at least 67108864 (64 MiB)",
     )?;
     for name in ["write-queue-capacity", "write-queue-batch-size"] {
         let allowed = 1..=QUEUE_CAPACITY_MAX;

@@ -453,6 +453,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     flag_with_support("otlp-key", Text, "", "path to the private key for -otlp-cert", OTLP_IGNORED),
     flag_with_support("cpu-profile", Text, "", "path to write a CPU profile to", PROFILING_UNSUPPORTED),
     flag_with_support("mem-profile", Text, "", "path to write a memory profile to", PROFILING_UNSUPPORTED),
+    supported_flag("memory-limit", Uint, "0", "memory that this node may use in bytes; 0 uses the cgroup limit or the machine's memory, whichever is lower"),
     flag_with_support("trace-profile", Text, "", "path to write an execution trace to", PROFILING_UNSUPPORTED),
 ];
 

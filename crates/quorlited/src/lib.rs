@@ -2,6 +2,7 @@
 //!
 //! This is a library so that tests and fuzz targets can use it. The binary is in `main.rs`.
 
+pub mod allocator;
 pub mod commands;
 pub mod config;
 mod extensions;

@@ -6,13 +6,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::ExitCode;
 
 use anyhow::anyhow;
+use quorlited::allocator::ServerAllocator;
 use quorlited::commands::Command;
 use quorlited::config::Config;
 use quorlited::flags::{self, FlagError, HELP_HINT, HELP_INTRO};
 use quorlited::{process, server};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: ServerAllocator = ServerAllocator;
 
 /// Exit code for an invalid configuration or a fatal error.
 const EXIT_FAILURE: u8 = 1;

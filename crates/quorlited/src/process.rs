@@ -4,7 +4,7 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -26,7 +26,6 @@ use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 #[cfg(test)]
 mod tests {
     mod command_line;
-    mod machine;
 }
 
 /// The wall clock.
@@ -135,46 +134,6 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
     let output = runtime.block_on(future);
     runtime.shutdown_background();
     Ok(output)
-}
-
-/// Returns the memory available to this process: the physical memory or the cgroup limit, whichever is lower.
-pub fn memory_limit_bytes() -> u64 {
-    let system = rustix::system::sysinfo();
-    let physical_bytes = u64::from(system.mem_unit) * system.totalram as u64;
-    let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    cgroup_memory_limit_paths(&cgroups)
-        .iter()
-        .fold(physical_bytes, |lowest, path| {
-            let limit = fs::read_to_string(path).ok();
-            // In a cgroup without a limit, the file contains "max", which fails to parse and is skipped.
-            limit
-                .and_then(|text| text.trim().parse().ok())
-                .map_or(lowest, |limit: u64| lowest.min(limit))
-        })
-}
-
-/// Returns the paths that may contain a memory limit, given the contents of `/proc/self/cgroup`.
-///
-/// The list covers the process's cgroup and all of its ancestors, for both cgroup v1 and v2. It includes the root,
-/// because that is where a container's own cgroup is mounted.
-fn cgroup_memory_limit_paths(cgroups: &str) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for line in cgroups.lines() {
-        let mut parts = line.splitn(3, ':').skip(1);
-        let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else {
-            continue;
-        };
-        let (root, name) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            _ if controllers.split(',').any(|one| one == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
-            }
-            _ => continue,
-        };
-        let path = Path::new(path.trim_start_matches('/'));
-        files.extend(path.ancestors().map(|group| Path::new(root).join(group).join(name)));
-    }
-    files
 }
 
 /// Starts logging to standard error at the given `-raft-log-level`, and installs the panic hook that counts panics.

@@ -37,12 +37,12 @@ use http::server::{self, ShutdownHandle};
 use http::{ApiOptions, ApiState};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Service, VERSION};
-use store::Node;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
 use store::node::is_data_directory;
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
+use store::{Node, PageCacheBudget};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::error::Elapsed;
@@ -50,11 +50,11 @@ use tracing::{info, warn};
 
 use crate::commands::recover;
 use crate::config::{BackupConfigPaths, Config, HttpConfig, ShutdownConfig};
-use crate::extensions;
 use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_machine,
-    memory_limit_bytes, raise_open_file_limit,
+    raise_open_file_limit,
 };
+use crate::{allocator, extensions};
 
 /// Timeout for transferring leadership at shutdown. If the transfer takes longer, the node continues to shut down.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,6 +68,10 @@ const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How often an `-ephemeral` node checks whether it is ready, so that it can print its URL.
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The node accepts one HTTP connection for this many bytes of its memory limit. Connections have buffers and small
+/// requests that no share of the memory budget covers.
+const MEMORY_BYTES_PER_CONNECTION: usize = 128 * 1024;
 
 /// The components of a running server.
 struct RunningServer {
@@ -90,7 +94,7 @@ pub async fn run_quorlited(mut config: Config) -> Result<()> {
     let mut signals =
         ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(could_not("install signal handlers"))?;
     log_startup(&config);
-    let fd_budget = apply_resource_limits(&mut config);
+    let fd_budget = apply_resource_limits(&mut config)?;
     let backups = BackupConfigs::read(&config.backups)?;
     let cdc = read_cdc_config(&config)?;
     let access = Arc::new(load_access_control(&config)?);
@@ -162,14 +166,22 @@ pub async fn run_quorlited(mut config: Config) -> Result<()> {
 
 /// Applies the resource limits: the file descriptor and memory limits, which are derived from the machine, and the disk
 /// space reserve, which is derived from `-disk-watermark`.
-fn apply_resource_limits(config: &mut Config) -> FileDescriptorBudget {
-    let fd_budget = raise_open_file_limit();
-    config.store.limits.entry_memory_max = store::configure_memory(memory_limit_bytes());
-    config.limit_readers(fd_budget.readers);
+fn apply_resource_limits(config: &mut Config) -> Result<FileDescriptorBudget> {
+    let mut fd_budget = raise_open_file_limit();
+    if let Some(bytes) = config.memory_limit.into_iter().chain(memory::detect_limit()).min() {
+        memory::set_limit(bytes);
+    }
+    memory::start_backstop(allocator::release_free_memory).map_err(could_not("start the memory monitor"))?;
+    // A committed entry cannot be rejected, so it may exceed its share. The backstop then makes room for it.
+    config.store.limits.entry_memory_max = i64::try_from(memory::limit() / 2).unwrap_or(i64::MAX);
+    fd_budget.http = fd_budget.http.min(memory::limit() / MEMORY_BYTES_PER_CONNECTION);
+    config.limit_readers(fd_budget.readers.min(PageCacheBudget::for_readers().connections_max));
+    let open_max = &mut config.store.transactions.open_max;
+    *open_max = PageCacheBudget::for_forks().connections_max.min(*open_max);
     // Stop SQLite from growing its files once free space falls below half of `-disk-watermark`. The remaining space
     // lets the node keep appending to the Raft log on a nearly full disk.
     store::reserve_free_space(config.store.disk_watermark / 2);
-    fd_budget
+    Ok(fd_budget)
 }
 
 /// Reads the CDC configuration, if `-cdc-config` is set.

@@ -60,7 +60,6 @@ pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, Tru
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
 pub use command::request::ReadLevel;
-pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
 pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
 pub use store::error::WriteOutcome;

@@ -2,9 +2,9 @@
 //! the batches.
 //!
 //! ```text
-//!  request ─► reserve memory ─► parse ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
-//!                   │ exhausted                │ queue full
-//!                   ▼ 503                      ▼ wait
+//!  request ─► parse ─► reserve memory ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
+//!                            │ exhausted       │ queue full
+//!                            ▼ 503             ▼ wait
 //! ```
 //!
 //! Queuing trades durability for throughput. A queued write exists only in this node's memory until its batch is
@@ -14,7 +14,7 @@
 //! Invariants:
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
-//! * Memory for a request is reserved before its body is read, and released when its batch finishes (invariant D12).
+//! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,8 +25,9 @@ use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
+use memory::{Reservation, Share};
 use store::error::WriteOutcome;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{debug, error, warn};
 
@@ -38,20 +39,11 @@ use crate::{Caller, Service, ServiceInner, sql};
 #[cfg(test)]
 mod tests;
 
-/// Maximum memory in bytes that can be reserved by requests that are queued or waiting for a free slot in the queue. A
-/// request that would exceed this limit is rejected immediately.
-const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// Bytes counted against the queue's memory limit for each request, in addition to the size of its body.
-const REQUEST_OVERHEAD_BYTES: usize = 512;
-
-/// Maximum body size of a queued write. The write must fit in one log entry, and the entry can be up to three times as
-/// large as the request body.
+/// Maximum size of a queued write, including [`Statement::overhead_bytes`]. The write must fit in one log entry.
 pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Maximum total body size of a batch. It is a quarter of the queue's memory limit, so clients can keep queuing while a
-/// batch is in flight.
-const BATCH_BYTES_MAX: usize = QUEUE_BYTES_MAX / 4;
+/// Maximum total size of the requests in a batch.
+const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX;
 
 /// A request larger than this many bytes is not batched with other requests. It gains nothing from batching, and
 /// would delay the other requests.
@@ -79,8 +71,6 @@ pub struct WriteQueue {
     last_sequence: Mutex<u64>,
     /// The sequence number of the last request in the most recently finished batch; 0 before the first batch finishes.
     flushed_sequence: AtomicU64,
-    /// Limits the queue's memory use, with one permit per byte.
-    memory_semaphore: Arc<Semaphore>,
     /// Wakes the flusher when a batch is full or the queue is draining.
     batch_ready: Notify,
     /// Whether the queue is draining, in which case partial batches are flushed immediately.
@@ -114,7 +104,6 @@ impl WriteQueue {
             tx,
             last_sequence: Mutex::new(u64::try_from(since_epoch.as_nanos()).unwrap_or_default()),
             flushed_sequence: AtomicU64::new(0),
-            memory_semaphore: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
             batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
             counters,
@@ -122,27 +111,17 @@ impl WriteQueue {
         (queue, rx)
     }
 
-    /// Reserves queue memory for a request whose body is `bytes` bytes long. Returns `None` if the reservation would
-    /// exceed the queue's memory limit.
-    pub fn try_reserve(&self, bytes: usize) -> Option<QueueMemoryPermit> {
-        let cost = u32::try_from(bytes + REQUEST_OVERHEAD_BYTES).ok()?;
-        Arc::clone(&self.memory_semaphore)
-            .try_acquire_many_owned(cost)
-            .ok()
-            .map(QueueMemoryPermit)
-    }
-
-    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. Returns `None` if
-    /// the [`QueueFlusher`] task has stopped.
+    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is their
+    /// reservation from [`Share::QueuedWrites`]. Returns `None` if the [`QueueFlusher`] task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
         statements: Vec<Statement>,
-        permit: QueueMemoryPermit,
+        memory: Reservation,
     ) -> Option<QueuedWrite> {
         let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
-        let bytes = permit.0.num_permits();
+        let bytes = memory.bytes();
         increment(&self.counters.queue.objects_rx);
         add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
         let queued_at = Instant::now();
@@ -157,7 +136,7 @@ impl WriteQueue {
                 queued_at,
                 bytes,
                 done: done_tx,
-                permit,
+                memory,
             });
             *sequence
         };
@@ -172,14 +151,9 @@ impl WriteQueue {
     /// batches immediately instead of waiting for them to fill.
     pub async fn drain(&self) {
         self.is_draining.store(true, Ordering::Release);
-        let permit = Arc::clone(&self.memory_semaphore)
-            .acquire_many_owned(REQUEST_OVERHEAD_BYTES as u32)
-            .await;
-        let Ok(permit) = permit.map(QueueMemoryPermit) else {
-            return;
-        };
+        let memory = Reservation::new(Share::QueuedWrites);
         // Queue an empty request as a marker. It completes only after all requests that were queued before it.
-        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), permit).await {
+        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), memory).await {
             // An error means that the flusher has stopped, so there is nothing to wait for.
             queued.done.await.ok();
         }
@@ -196,22 +170,12 @@ impl WriteQueue {
         self.tx.max_capacity() - self.tx.capacity()
     }
 
-    /// Returns the number of bytes that requests have currently reserved, including the fixed overhead for each
-    /// request.
-    pub fn reserved_bytes(&self) -> usize {
-        QUEUE_BYTES_MAX - self.memory_semaphore.available_permits()
-    }
-
     /// Returns the number of requests in a full batch. The configured size is capped at the queue's capacity, because a
     /// larger batch could never fill.
     fn batch_size(&self) -> usize {
         self.options.batch_size.clamp(1, self.tx.max_capacity())
     }
 }
-
-/// A memory reservation for one request, released when dropped.
-#[derive(Debug)]
-pub struct QueueMemoryPermit(OwnedSemaphorePermit);
 
 /// A handle to a queued request.
 pub struct QueuedWrite {
@@ -245,7 +209,7 @@ pub(crate) struct QueuedRequest {
     queued_at: Instant,
     bytes: usize,
     done: oneshot::Sender<QueueResult>,
-    permit: QueueMemoryPermit,
+    memory: Reservation,
 }
 
 impl QueuedRequest {
@@ -583,7 +547,7 @@ struct Batch {
 struct BatchedRequest {
     statement_count: usize,
     done: oneshot::Sender<QueueResult>,
-    _permit: QueueMemoryPermit,
+    _memory: Reservation,
 }
 
 impl Batch {
@@ -601,7 +565,7 @@ impl Batch {
         self.requests.push(BatchedRequest {
             statement_count: item.statements.len(),
             done: item.done,
-            _permit: item.permit,
+            _memory: item.memory,
         });
         if self.statements.is_empty() {
             self.statements = item.statements;

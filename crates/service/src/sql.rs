@@ -39,7 +39,7 @@ pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows wheth
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
 pub fn reply_without_results(index: u64) -> WriteReply {
-    let text = "the request was applied, but its results do not fit in the memory that this node has available for reads; \
+    let text = "the request was applied, but its results need more memory than this node has left; \
          do not retry the request; use a query to read the rows";
     WriteReply {
         index,

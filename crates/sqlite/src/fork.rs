@@ -30,11 +30,13 @@ use std::sync::{Arc, Weak};
 
 use command::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use command::rows::CellRef;
+use memory::Share;
 use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql::Setting;
 
+use crate::accounting::{self, MemoryScope};
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, SELECT_PAGE};
@@ -43,7 +45,7 @@ use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
 use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
 use crate::interrupt::Interrupt;
-use crate::limits::{self, MemoryScope};
+use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
@@ -124,27 +126,33 @@ impl ForkPool {
     /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
     /// mean that the database could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
+        if memory::is_under_pressure() {
+            return Err(Error::Busy);
+        }
         let slot = ForkSlot::acquire(&self.state, self.open_max)?;
+        // With a very large schema, the copies of the schema limit the number of forks. Read-only forks reach their
+        // limit first, so that idle readers cannot lock out writers.
+        let quarters = if options.is_read_only { 3 } else { 4 };
+        let is_full = Share::Caches.used() > Share::Caches.limit() / 4 * quarters && self.open_count() > 1;
         let idle = self.take_idle();
         disk::clear_failure();
-        // Each connection parses the whole schema, so opening a connection counts against the node's memory limit for
-        // reads.
+        // Each connection parses the whole schema, so opening a connection needs memory like a read.
         let memory_scope = MemoryScope::for_read();
         let connection = idle.map_or_else(|| self.open_connection(), Ok);
-        let mut connection = connection.map_err(limits::busy_if_out_of_memory)?;
+        let mut connection = connection.map_err(accounting::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.interrupt.clone();
-        let (snapshot, schema_version) = take_snapshot(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
+        let (snapshot, schema_version) = take_snapshot(reader, interrupt).map_err(accounting::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
         let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
-        begin_result.map_err(limits::busy_if_out_of_memory)?;
+        begin_result.map_err(accounting::busy_if_out_of_memory)?;
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
         // whether the memory limit was hit.
-        if limits::take_memory_error().is_some() {
+        connection.cached_connection.reserve_retained_memory(&memory_scope);
+        if accounting::take_memory_error().is_some() || is_full && connection.cached_connection.is_large() {
             connection.roll_back(&snapshot);
             return Err(Error::Busy);
         }
-        connection.cached_connection.reserve_retained_memory(&memory_scope);
         if let Some(reader) = &*snapshot.reader.lock() {
             reader.reserve_retained_memory(&memory_scope);
         }
@@ -396,7 +404,7 @@ pub struct Fork {
     /// `None` only while the fork is being dropped.
     connection: Option<ForkConnection>,
     run: TransactionRun,
-    limits: open::SqlLimits,
+    limits: SqlLimits,
     snapshot: Arc<ForkSnapshot>,
     /// Whether the transaction has ended, so that no more statements can run.
     has_ended: bool,
@@ -476,7 +484,7 @@ impl Fork {
                 .map_or(error, |reason| SqlError::with_code(ffi::SQLITE_AUTH, reason))),
         };
         let described = described.map_err(|error| {
-            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+            accounting::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
         });
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         Some(described)
@@ -489,7 +497,7 @@ impl Fork {
         if self.snapshot.is_aborted() {
             return Err(ForkError::Aborted);
         }
-        if let Some(message) = limits::take_memory_error() {
+        if let Some(message) = accounting::take_memory_error() {
             return Err(ForkError::LimitExceeded(message));
         }
         outcome.map_err(ForkError::Node)

@@ -10,7 +10,10 @@
 //!  open, extensions              options and functions of every connection
 //!  system_tables, integrity      internal tables, integrity checks
 //!  values, opened_tables         a statement's parameters and rows, and the tables in its bytecode
+//!  allowlist                     the functions and virtual tables that clients may use
 //!  ffi                           the only module with `unsafe`
+//!  accounting                    counts SQLite's memory toward the node's budget
+//!  limits, complexity            limits on the size and nesting of statements
 //!  callback_state, row_changes   the state that SQL functions and hooks update
 //!  generations, wal, disk        database files, fsync, disk failures
 //! ```
@@ -25,9 +28,12 @@
 //!   statement. Instead, the node stops, or pauses and retries if it has only run out of a resource such as disk space
 //!   (invariants D4 and D5).
 
+mod accounting;
+mod allowlist;
 mod callback_state;
 pub mod check;
 pub mod clock;
+mod complexity;
 mod content_hash;
 pub mod disk;
 pub mod error;
@@ -50,19 +56,22 @@ pub mod values;
 mod wal;
 pub mod write;
 
+pub use crate::accounting::PageCacheBudget;
 pub use crate::clock::MonotonicClock;
 pub use crate::content_hash::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, content_hash};
 pub use crate::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::error::Error;
 pub use crate::extensions::{Extensions, LocalExtension};
 pub use crate::ffi::connection::CheckpointProgress;
+pub use crate::ffi::connection::release_free_memory;
 pub use crate::ffi::mark_file_on_fatal_signal;
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
 pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool};
 pub use crate::generations::{Generation, GenerationStore, PendingGeneration};
 pub use crate::interrupt::Interrupt;
-pub use crate::open::{DatabaseOptions, SqlLimits};
+pub use crate::limits::SqlLimits;
+pub use crate::open::DatabaseOptions;
 pub use crate::read::authorizer::{ForbiddenStatement, SqlClass};
 pub use crate::read::monitor::QueryCancelToken;
 pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};

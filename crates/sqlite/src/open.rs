@@ -18,12 +18,13 @@ use rusqlite::config::DbConfig;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
+use crate::accounting::{CACHE_KIB_MAX, PageCacheBudget};
 use crate::error::Error;
 use crate::extensions::Extensions;
 use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::vfs::{self, VfsClock};
 use crate::ffi::{fork_vfs, functions};
-use crate::limits;
+use crate::limits::{self, SQLITE_LENGTH_MAX, SqlLimits};
 
 #[cfg(test)]
 mod tests;
@@ -35,12 +36,8 @@ pub(crate) const READER_BUSY_TIMEOUT: Duration = Duration::from_millis(5000);
 /// Busy timeout for the writer. Only WAL recovery on another connection can block the writer.
 const WRITER_BUSY_TIMEOUT: Duration = Duration::from_millis(5000);
 
-/// SQLite's own maximum size for a value, row or statement. A database file that a user loads can contain values this
-/// large, and Quorlite must still be able to read, hash, dump and reload them.
-pub(crate) const SQLITE_LENGTH_MAX: i32 = 1_000_000_000;
-
 /// Options for opening a database. Options that affect results are the same on every node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct DatabaseOptions {
     /// Whether foreign keys are enforced (`-fk`). Cluster-wide.
     pub foreign_keys: bool,
@@ -48,47 +45,6 @@ pub struct DatabaseOptions {
     pub extensions: Extensions,
     /// Limits on statements. Cluster-wide.
     pub limits: SqlLimits,
-    /// Page cache size per connection, in KiB. Local to this node.
-    pub cache_kib: u32,
-}
-
-impl Default for DatabaseOptions {
-    fn default() -> Self {
-        Self {
-            foreign_keys: false,
-            extensions: Extensions::default(),
-            limits: SqlLimits::default(),
-            cache_kib: 2048,
-        }
-    }
-}
-
-/// Limits on the statements of a write. A write that exceeds a limit fails, so all nodes must use the same limits
-/// (invariant D13).
-///
-/// The exception is `entry_memory_max`, which depends on the local machine and never becomes a statement's result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SqlLimits {
-    /// Maximum size of a string, BLOB or row, in bytes.
-    pub length_max: i32,
-    /// Maximum length of a SQL string, in bytes.
-    pub sql_length_max: i32,
-    /// Maximum memory, in bytes, that applying an entry may use on this node for any purpose. The leader discards a
-    /// write that needs more. A follower pauses at such an entry, and resyncs.
-    pub entry_memory_max: i64,
-    /// Maximum size of the rows that a write request may return, in bytes. A request that exceeds it fails.
-    pub reply_bytes_max: u64,
-}
-
-impl Default for SqlLimits {
-    fn default() -> Self {
-        Self {
-            length_max: 64 << 20,
-            sql_length_max: 64 << 20,
-            entry_memory_max: i64::MAX,
-            reply_bytes_max: 32 << 20,
-        }
-    }
 }
 
 /// Opens a read-only connection to the database at `path`.
@@ -102,7 +58,7 @@ pub fn open_reader(path: &Path, options: &DatabaseOptions) -> Result<Connection,
     connection
         .busy_timeout(READER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;
-    apply_common_settings(&connection, options)?;
+    apply_common_settings(&connection, options, PageCacheBudget::for_readers().cache_kib)?;
     options.extensions.install(&connection)?;
     set_limits(&connection, limits::reader_limits(&options.limits))?;
     set_pragma(&connection, "query_only", "ON")?;
@@ -119,7 +75,7 @@ pub(crate) fn open_writer(path: &Path, options: &DatabaseOptions) -> Result<Conn
     connection
         .busy_timeout(WRITER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;
-    apply_common_settings(&connection, options)?;
+    apply_common_settings(&connection, options, CACHE_KIB_MAX)?;
     set_limits(&connection, limits::writer_limits(&options.limits))?;
     set_pragma(&connection, "journal_mode", "WAL")?;
     set_pragma(&connection, "synchronous", "NORMAL")?;
@@ -141,7 +97,7 @@ pub(crate) fn open_fork(
         .map_err(Error::sqlite("open a connection for an interactive transaction"))?;
     // Attach the snapshot first, because configuring the connection reads the schema.
     fork_vfs::attach_snapshot(&connection, Some(Arc::clone(snapshot)));
-    apply_common_settings(&connection, options)?;
+    apply_common_settings(&connection, options, PageCacheBudget::for_forks().cache_kib)?;
     set_limits(&connection, limits::writer_limits(&options.limits))?;
     set_pragma(&connection, "synchronous", "OFF")?;
     Ok(connection)
@@ -157,7 +113,7 @@ pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Con
     // Set the locking mode before anything reads the database. In exclusive mode, SQLite needs no shared memory for the
     // WAL.
     set_pragma(&connection, "locking_mode", "EXCLUSIVE")?;
-    apply_common_settings(&connection, options)?;
+    apply_common_settings(&connection, options, CACHE_KIB_MAX)?;
     // Use a reader's length limits, but not the other reader limits. In particular, attaching databases must stay
     // allowed, because VACUUM attaches a temporary database.
     set_length_limits(&connection, (SQLITE_LENGTH_MAX, options.limits.sql_length_max))?;
@@ -167,7 +123,7 @@ pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Con
 }
 
 /// Applies the settings that all connections share.
-fn apply_common_settings(connection: &Connection, options: &DatabaseOptions) -> Result<(), Error> {
+fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cache_kib: usize) -> Result<(), Error> {
     for (setting, on) in [
         (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true),
         (DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, options.foreign_keys),
@@ -179,7 +135,7 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions) -> 
             .set_db_config(setting, on)
             .map_err(Error::sqlite("configure a connection"))?;
     }
-    set_pragma(connection, "cache_size", &format!("-{}", options.cache_kib))?;
+    set_pragma(connection, "cache_size", &format!("-{cache_kib}"))?;
     functions::install_math_functions(connection)
 }
 

@@ -17,8 +17,8 @@ use command::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementRe
 use command::rows::{CellRef, Columns};
 use rusqlite::ffi::{SQLITE_RANGE, SQLITE_TOOBIG};
 
+use crate::accounting;
 use crate::ffi::statement::{Execution, SqlError};
-use crate::limits;
 
 #[cfg(test)]
 mod tests;
@@ -206,13 +206,13 @@ impl CollectedRows {
     /// # Errors
     ///
     /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit, which happens identically on every replica. In an
-    /// interactive transaction's fork, the same error is also returned when the node has no memory left for reads.
+    /// interactive transaction's fork, the same error is also returned when the rows do not fit in memory.
     pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         let cells = execution.row()?;
         let cost: u64 = cells.iter().map(cell_memory_bytes).sum();
         let Some(left) = bytes_left
             .checked_sub(cost)
-            .filter(|_| limits::try_charge_result_memory(cost))
+            .filter(|_| accounting::try_charge_result_memory(cost))
         else {
             return Err(reply_too_large_error());
         };

@@ -9,7 +9,7 @@ use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::open::open_reader;
 use sqlite::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,
-    SavepointPolicy, SqlLimits, limits,
+    SavepointPolicy, SqlLimits,
 };
 
 /// Records the row count and the error of the last result.
@@ -48,8 +48,8 @@ fn make_write_request(sql: &str) -> WriteRequest {
 
 #[test]
 fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
-    // Passing 0 selects the minimum limits for reads and for writes, 64 MiB each.
-    let entry_memory_max = limits::configure_memory(0);
+    memory::set_limit(300 << 20);
+    let entry_memory_max = 64 << 20;
     let dir = tempfile::tempdir().unwrap();
     // Initialize SQLite through `Extensions::open`, as a node does at startup.
     Extensions::open(Vec::new(), dir.path()).unwrap();
@@ -80,7 +80,7 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
     for _ in 0..3 {
         let failure = query("SELECT hex(zeroblob(40000000))").failure.unwrap();
         assert!(
-            failure.contains("more memory than this node has left for reads (64 MB"),
+            failure.contains("more memory than this node has left for results (66 MB"),
             "{failure}"
         );
         let summary = query("SELECT hex(zeroblob(10000000))");

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
     ReaderPool, ReaderPoolOptions,
@@ -191,11 +190,8 @@ pub(crate) async fn run_low_priority<R: Send + 'static>(
     runner: Runner,
     work: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, Error> {
-    let work = move || {
-        if runner == Runner::Threads {
-            lower_thread_priority(BackgroundWork::Query);
-        }
-        work()
-    };
-    run_blocking(runner, work).await
+    match runner {
+        Runner::Inline => Ok(work()),
+        Runner::Threads => (runner.spawn_low_priority(work).await).map_err(|error| Error::Stopped(error.to_string())),
+    }
 }

@@ -3,7 +3,7 @@
 //! The server provides real implementations. The simulator provides deterministic ones and runs all work inline, so
 //! both execute the same node code.
 //!
-//! This module also contains the runtime for database transfers, and clock skew detection.
+//! This module also contains the threads for low-priority work, and clock skew detection.
 
 pub mod crash_guard;
 
@@ -16,8 +16,9 @@ use std::{future, io, thread};
 use net::Dial;
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
-use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
-use tokio::runtime::{Builder, Handle};
+use sqlite::read::scheduler::{BackgroundWork, is_priority_lowered, lower_thread_priority};
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinHandle;
 use tracing::{info, warn};
 
 use crate::environment::crash_guard::CrashGuard;
@@ -109,6 +110,30 @@ pub enum Runner {
     Threads,
     /// As tasks on the current runtime, one step at a time. Used by the simulator.
     Inline,
+}
+
+/// The threads for long queries and interactive transactions. Only the blocking pool of this runtime is used.
+///
+/// A thread cannot raise its priority again, so these threads must never be shared. Tokio takes its workers from the
+/// main runtime's blocking pool, and a worker with a lowered priority would delay Raft.
+static QUERY_THREADS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_current_thread()
+        .thread_name("query")
+        .thread_stack_size(STACK_BYTES)
+        .on_thread_start(|| lower_thread_priority(BackgroundWork::Query))
+        .build()
+});
+
+impl Runner {
+    /// Runs the blocking function `work` on a thread that has a lower priority than apply and client requests. `work`
+    /// must not spawn tasks, because the runtime of that thread does not poll them.
+    pub fn spawn_low_priority<R: Send + 'static>(self, work: impl FnOnce() -> R + Send + 'static) -> JoinHandle<R> {
+        // New threads inherit the priority of the calling thread, so the transfer runtime uses its own pool.
+        match (self == Self::Threads && !is_priority_lowered()).then(|| &*QUERY_THREADS) {
+            Some(Ok(runtime)) => runtime.spawn_blocking(work),
+            Some(Err(_)) | None => tokio::task::spawn_blocking(work),
+        }
+    }
 }
 
 /// Properties of the machine that the process runs on.

@@ -33,4 +33,5 @@ pub use crate::raft::messages::{MessageKind, reencode};
 pub use sqlite::LocalExtension;
 pub use sqlite::disk::{reserve_free_space, try_claim_space};
 pub use sqlite::extensions::{BuiltIn, Library};
-pub use sqlite::limits::{STACK_BYTES, configure_memory};
+pub use sqlite::limits::STACK_BYTES;
+pub use sqlite::{PageCacheBudget, release_free_memory};

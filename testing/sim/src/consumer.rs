@@ -20,7 +20,6 @@ use command::entry::SettingsChange;
 use command::request::{Cell, RequestKind, Statement, Value};
 use http::json::changes::ChangeView;
 use mutation::Mutation;
-use service::MemoryReservation;
 use store::Node;
 use store::apply::changes::reader::ChangeItem;
 
@@ -212,9 +211,9 @@ impl Mirror {
             return Err(CatchUpError::NodeBehind);
         }
         let mut reader = node.changes().read_after(self.index);
-        let (view, mut memory) = (ChangeView::all(), MemoryReservation::default());
+        let view = ChangeView::all();
         let unreadable = |error: std::io::Error| CatchUpError::InvalidFeed(error.to_string());
-        while let Some(item) = reader.read_next(&view, &mut memory).map_err(unreadable)? {
+        while let Some(item) = reader.read_next(&view).map_err(unreadable)? {
             match item {
                 ChangeItem::Gap { .. } => return Err(CatchUpError::MustRestart),
                 ChangeItem::Group(group) if group.is_reset => return Err(CatchUpError::MustRestart),

@@ -7,13 +7,15 @@
 use super::Finding;
 use super::tree::{File, Tree};
 
-/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common`.
+/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common` and
+/// `memory`.
 const LAYERS: &[(&str, &[&str])] = &[
     ("command", &[]),
     ("sql", &[]),
     ("auth", &[]),
     ("common", &[]),
     ("outbound", &[]),
+    ("memory", &[]),
     ("mutation", &[]),
     ("statefile", &[]),
     ("sqlite", &["command", "sql", "statefile", "mutation"]),
@@ -180,7 +182,7 @@ fn check_dependency(
     if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
         let is_simulator_test = *target == "sim" && ["store", "quorlited"].contains(&dir);
         let is_allowed_for_tests = dependency.is_dev && (is_simulator_test || *target == "launcher");
-        let is_forbidden = !is_allowed_for_tests && *target != "common" && !allowed.contains(target);
+        let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }
     let (_, allowed_dirs) = RESTRICTED_DEPENDENCIES.iter().find(|(external, _)| *external == name)?;

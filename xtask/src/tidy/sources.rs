@@ -11,10 +11,11 @@ const MAIN_LINES_MAX: usize = 80;
 
 const MAIN_FILES: &[&str] = &["crates/quorlited/src/main.rs", "crates/quorlite/src/main.rs"];
 
-/// Path prefixes where `unsafe` is allowed: the FFI layers for SQLite and the kernel, and the simulator's replacement
-/// for the kernel's entropy source.
+/// Path prefixes where `unsafe` is allowed: the FFI layers for SQLite and the kernel, the allocator, and the
+/// simulator's replacement for the kernel's entropy source.
 const UNSAFE_PATHS: &[&str] = &[
     "crates/sqlite/src/ffi",
+    "crates/quorlited/src/allocator.rs",
     "crates/run/src/kernel.rs",
     "testing/sim/src/entropy.rs",
 ];

@@ -132,7 +132,7 @@ async fn outcome_stays_unknown_when_retry_is_rejected() {
     );
 
     let service = RejectingPeers::open_service(&followers[0]);
-    let reservation = service.queue().try_reserve(100).unwrap();
+    let reservation = memory::Share::QueuedWrites.reserve(100).unwrap();
     let insert = make_sql_request(INSERT_ROW).statements;
     let queued = with_timeout(service.queue().push(CallerIdentity::TRUSTED, insert, reservation))
         .await

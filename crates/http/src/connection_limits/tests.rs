@@ -48,10 +48,11 @@ impl TestPort {
         stream
     }
 
-    /// Waits until `count` requests have delivered the first byte of their body and are waiting for the rest.
+    /// Waits until `count` requests have reached their endpoint and are waiting for the rest of their body.
     async fn wait_for_partial_bodies(&self, count: usize) {
+        let queries = &self.server.api.service.counters().requests.queries;
         self.server
-            .wait_until(|_| self.server.api.reserved_body_bytes() == count)
+            .wait_until(|_| queries.load(std::sync::atomic::Ordering::Relaxed) == count as u64)
             .await;
     }
 
@@ -147,27 +148,4 @@ async fn stalled_request_headers_and_bodies_time_out() {
     assert!(!responds_with(&mut head, "").await);
     assert!(responds_with(&mut body, "408").await);
     assert!(is_open(&mut idle).await);
-}
-
-#[tokio::test]
-async fn memory_for_request_heads_is_bounded() {
-    let port = TestPort::open(TEST_TIMEOUT).await;
-    let server = port.server.address().await;
-    let head = format!("GET /readyz HTTP/1.1\r\nHost: here\r\nX: {}", "x".repeat(1_000_000));
-    let mut streams = Vec::new();
-    let mut rejected = 0;
-    // Send 80 MB in total to a port that has no connection limit.
-    for _ in 0..80 {
-        let mut stream = TcpStream::connect(server).await.unwrap();
-        // The write fails if the node rejects the request.
-        stream.write_all(head.as_bytes()).await.ok();
-        streams.push(stream);
-    }
-    for stream in &mut streams {
-        stream.write_all(b"\r\n\r\n").await.ok();
-        rejected += usize::from(!responds_with(stream, "200").await);
-    }
-    assert!((1..40).contains(&rejected), "{rejected}");
-    let mut other = TcpStream::connect(server).await.unwrap();
-    assert!(is_open(&mut other).await);
 }

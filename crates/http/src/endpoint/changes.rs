@@ -13,11 +13,10 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
+use memory::{OutputBuffer, Share};
 use service::changes::{ChangeItem, ChangeReader};
-use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
-use service::{
-    CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, TruncatedBody,
-};
+use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
+use service::{CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, TruncatedBody};
 use tokio::time::Instant;
 
 use crate::ApiState;
@@ -45,9 +44,6 @@ const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a stream waits after a change arrives before it sends messages. The delay batches changes, so that a client
 /// is not woken for every single write.
 const BATCH_DELAY: Duration = Duration::from_millis(5);
-
-/// Once this many bytes of messages are ready, the stream sends them without reading further changes.
-const CHUNK_BYTES: usize = 64 * 1024;
 
 /// A stream yields to other streams after reading this many bytes of changes, even if the changes produced no messages.
 const TIME_SLICE_BYTES: u64 = 1024 * 1024;
@@ -155,10 +151,13 @@ impl ChangeSource {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
         while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
-            let mut memory = MemoryReservation::default();
-            let more = match self.reader.read_next(&self.feed.view, &mut memory) {
-                Ok(Some(ChangeItem::Group(group))) => self.feed.encode_group(&group),
-                Ok(Some(ChangeItem::Gap { from, to })) => vec![self.feed.encode_gap(from, to)],
+            let selection = Arc::clone(&self.feed.view);
+            let encode = |item| match item {
+                ChangeItem::Group(group) => self.feed.encode_group(&group),
+                ChangeItem::Gap { from, to } => Ok(vec![self.feed.encode_gap(from, to)]),
+            };
+            let more = match self.reader.encode_next(&*selection, encode) {
+                Ok(Some(more)) => more,
                 Ok(None) => break,
                 // Deliver the messages that precede the error first.
                 Err(_) if !messages.is_empty() => break,
@@ -202,7 +201,7 @@ impl MessageSource for ChangeSource {
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
         let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
-        self.feed.view = ChangeView {
+        self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),
             includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
@@ -210,7 +209,7 @@ impl MessageSource for ChangeSource {
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,
-        };
+        });
         true
     }
 }
@@ -230,7 +229,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (chunk, continues) = open.next_chunk().await?;
-        let chunk: Result<Bytes, TruncatedBody> = Ok(service::into_reserved_bytes(chunk));
+        let chunk: Result<Bytes, TruncatedBody> = Ok(chunk);
         Some((chunk, continues.then_some(open)))
     });
     let mut headers = HeaderMap::new();
@@ -263,10 +262,10 @@ struct OpenStream<S> {
 
 impl<S: MessageSource> OpenStream<S> {
     /// Returns the next chunk and whether the stream continues after it, or `None` when the node is stopping.
-    async fn next_chunk(&mut self) -> Option<(Vec<u8>, bool)> {
+    async fn next_chunk(&mut self) -> Option<(Bytes, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
             // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
-            return Some((self.render_heartbeat(), true));
+            return Some((self.render_heartbeat().into(), true));
         }
         let mut stopping = self.state.subscribe_to_stop();
         let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
@@ -287,7 +286,7 @@ impl<S: MessageSource> OpenStream<S> {
                 _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
             }
             if Instant::now() >= next_heartbeat {
-                return Some((self.render_heartbeat(), true));
+                return Some((self.render_heartbeat().into(), true));
             }
         }
     }
@@ -309,18 +308,20 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    /// Formats messages for sending, or fails if the formatted chunk does not fit in the node's read memory limit.
+    /// Formats messages for sending, or fails if the formatted chunk does not fit in memory.
     /// Without this check, many stalled clients could each keep a large chunk in memory.
-    fn try_render(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
+    fn try_render(&self, messages: &[FeedMessage]) -> Result<Bytes, String> {
         let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
         // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
         // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
-        let chunk = run_cpu_bound(bytes / 100, || self.render(messages));
-        MemoryReservation::default().try_set(chunk.len()).map(|()| chunk)
+        let mut chunk = OutputBuffer::new(Share::Results, CHUNK_BYTES.min(bytes as usize + 64));
+        chunk.begin_attempt();
+        run_cpu_bound(bytes / 100, || self.render(messages, &mut chunk));
+        chunk.end_attempt().map_err(|denial| denial.to_string())?;
+        Ok(chunk.take())
     }
 
-    fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 32).sum());
+    fn render(&self, messages: &[FeedMessage], bytes: &mut OutputBuffer) {
         for message in messages {
             if self.is_event_stream {
                 if let Some(index) = message.resumes_after {
@@ -331,7 +332,6 @@ impl<S: MessageSource> OpenStream<S> {
             bytes.extend_from_slice(&message.json);
             bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
-        bytes
     }
 
     /// Returns a heartbeat, which carries no message but includes the log index from which the client can resume, if
@@ -345,11 +345,13 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    fn render_error(&self, error: &str) -> Vec<u8> {
-        let json = serde_json::json!({ "error": error }).to_string().into_bytes();
-        self.render(&[FeedMessage {
-            json,
+    fn render_error(&self, error: &str) -> Bytes {
+        let message = FeedMessage {
+            json: serde_json::json!({ "error": error }).to_string().into(),
             resumes_after: None,
-        }])
+        };
+        let mut chunk = OutputBuffer::default();
+        self.render(&[message], &mut chunk);
+        chunk.take()
     }
 }

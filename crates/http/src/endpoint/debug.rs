@@ -7,13 +7,13 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use hyper::StatusCode;
+use memory::ProcessMemory;
 use serde_json::{Map, Value, json};
 use service::{Permission, Service};
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::{ANY_METHOD, ApiRoute, GET, json_route, plain_route};
-use crate::history;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -206,7 +206,7 @@ fn to_expvar_map(counters: impl IntoIterator<Item = (&'static str, u64)>) -> Map
 /// Approximates Go's `memstats` variable from this process's resident and virtual memory sizes, in bytes. `NumGC` is
 /// always 0.
 fn collect_memstats() -> Value {
-    let memory = history::read_memory_usage();
+    let memory = ProcessMemory::read();
     json!({
         "Alloc": memory.resident,
         "HeapAlloc": memory.resident,

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use hyper::StatusCode;
+use memory::{ProcessMemory, Share};
 use service::counters::{CompletedBackup, LogArchiveStatus, OPERATION_NAMES};
 use service::node::{
     BUCKET_BOUNDS_US, Config, DatabaseHealth, LatencyHistogram, NodeStatus, READ_LEVELS, Role, StateHash, StoreMetrics,
@@ -18,7 +19,6 @@ use service::{Error, Permission, Service, VERSION};
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, plain_route};
-use crate::history::read_memory_usage;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -78,8 +78,38 @@ fn write_open_store_metrics(page: &mut MetricsPage, service: &Service) -> Result
     write_peer_metrics(page, service)
 }
 
+fn write_memory_metrics(page: &mut MetricsPage) {
+    page.write_unlabeled(
+        "quorlite_memory_limit_bytes",
+        MetricType::Gauge,
+        "Memory limit of the node in bytes.",
+        memory::limit(),
+    );
+    page.write_unlabeled(
+        "quorlite_memory_pressure",
+        MetricType::Gauge,
+        "1 if the node is rejecting work because its memory use is near the limit.",
+        u8::from(memory::is_under_pressure()),
+    );
+    let name = "quorlite_memory_share_limit_bytes";
+    page.begin_family(
+        name,
+        MetricType::Gauge,
+        "Size of each share of the memory limit in bytes.",
+    );
+    for share in Share::ALL {
+        page.write_sample(name, &[("share", share.name())], share.limit());
+    }
+    let name = "quorlite_memory_share_used_bytes";
+    page.begin_family(name, MetricType::Gauge, "Memory reserved from each share in bytes.");
+    for share in Share::ALL {
+        page.write_sample(name, &[("share", share.name())], share.used());
+    }
+}
+
 fn write_process_metrics(page: &mut MetricsPage) {
-    let memory = read_memory_usage();
+    write_memory_metrics(page);
+    let memory = ProcessMemory::read();
     page.write_unlabeled(
         "process_resident_memory_bytes",
         MetricType::Gauge,
@@ -166,22 +196,10 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     );
     write_transaction_metrics(page, service);
     page.write_unlabeled(
-        "quorlite_body_bytes",
-        MetricType::Gauge,
-        "Memory used by request bodies in bytes.",
-        state.reserved_body_bytes(),
-    );
-    page.write_unlabeled(
         "quorlite_queue_requests",
         MetricType::Gauge,
         "Number of writes waiting in the write queue.",
         queue.pending_count(),
-    );
-    page.write_unlabeled(
-        "quorlite_queue_bytes",
-        MetricType::Gauge,
-        "Memory used by the write queue in bytes.",
-        queue.reserved_bytes(),
     );
     let name = "quorlite_queue_events_total";
     page.begin_family(name, MetricType::Counter, "Counters from the queue map of /debug/vars.");

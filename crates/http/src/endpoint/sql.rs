@@ -10,16 +10,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use command::error::SqlError;
 use command::request::{KeyOrigin, RequestKind, Statement, WriteReply};
-use command::rows::{CellRef, ResultEnd, RowSink};
+use command::rows::{ResultEnd, RowSink};
 use hyper::{Method, StatusCode};
+use memory::Share;
 use service::counters::{add, increment};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{Session, SessionState, SqlResponse};
-use service::{
-    Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest,
-    SyntaxCheck,
-};
+use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
 use sql::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -221,8 +219,7 @@ pub fn make_write_response(
         return response::for_rejected_write(style, failure);
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
-    run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply));
-    if results.is_out_of_memory {
+    if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
         // The encoded results do not fit in memory. The write has already been applied, so respond without its results
         // instead of rejecting the request.
         return self::make_write_response(
@@ -299,7 +296,7 @@ pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Resu
 /// Returns the response to send if the request is invalid or has no statements.
 fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
     let statements = match source {
-        RawStatements::Json(bytes) => reader::parse_statements(bytes).map_err(|error| invalid_body_response(&error))?,
+        RawStatements::Json(bytes) => parse_json_statements(bytes).map_err(|error| invalid_body_response(&error))?,
         RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
         // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
         RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
@@ -334,6 +331,11 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         application_tables: request.params.has_flag("run"),
         ..SqlRequest::default()
     })
+}
+
+/// Parses a JSON body without stalling other tasks. Parsing is about eight times as fast as encoding rows.
+fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
+    run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
 }
 
 /// Builds the response to a request whose only statement failed before it ran.
@@ -419,8 +421,9 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
     if bytes > BODY_BYTES_MAX {
         return too_long();
     }
-    let Some(reservation) = request.service().queue().try_reserve(bytes) else {
-        return response::retry_later(QUEUE_FULL_MESSAGE);
+    let reservation = match Share::QueuedWrites.reserve(bytes) {
+        Ok(reservation) => reservation,
+        Err(denial) => return denial.into(),
     };
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
@@ -441,7 +444,7 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
 /// Parses the statements of a queued write. With the `wait` parameter, the statement list may be empty; the request
 /// then just waits until all earlier queued writes have been applied.
 fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement>, Box<ApiResponse>> {
-    let statements = match reader::parse_statements(body) {
+    let statements = match parse_json_statements(body) {
         Ok(statements) => statements,
         Err(ParseError::Empty) if request.params.has_flag("wait") => Vec::new(),
         Err(ParseError::Shape) if request.params.has_flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
@@ -520,7 +523,7 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
         };
     }
     let body = request.read_body().await.map_err(Box::new)?;
-    reader::parse_statements(&body).map_err(|error| invalid_body_response(&error))
+    parse_json_statements(&body).map_err(|error| invalid_body_response(&error))
 }
 
 /// Builds the error response for a body that is not a valid statement list.
@@ -533,17 +536,12 @@ fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
 }
 
 fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxes: &[SyntaxCheck]) -> ApiResponse {
-    let mut memory = MemoryReservation::default();
-    // Each statement appears in the response twice, or once along with an error that may quote it.
-    let bytes = |statement: &Statement| 2 * writer::value_bytes_max(CellRef::Text(statement.sql.as_bytes()));
-    if let Err(out_of_memory) = memory.try_set(statements.iter().map(bytes).sum()) {
-        return response::retry_later(out_of_memory);
-    }
     let style = request.params.style();
     let mut json = JsonWriter::new(Pretty::from(style.pretty));
     json.begin_object();
     json.key("results");
     json.begin_array();
+    json.out.begin_attempt();
     for (statement, syntax) in statements.iter().zip(syntaxes) {
         json.begin_object();
         json.key("original");
@@ -563,6 +561,9 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
             }
         }
         json.end_object();
+    }
+    if let Err(denial) = json.out.end_attempt() {
+        return denial.into();
     }
     json.end_array();
     if style.timings {

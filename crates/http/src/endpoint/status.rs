@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 use command::request::Statement;
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use common::duration;
+use memory::{ProcessMemory, Share};
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
@@ -64,6 +65,7 @@ fn collect_status(state: &ApiState) -> Value {
     let mut tree = Map::new();
     tree.insert("build".to_owned(), build_section());
     tree.insert("http".to_owned(), http_section(state));
+    tree.insert("memory".to_owned(), memory_section());
     tree.insert("node".to_owned(), node_section(state));
     tree.insert("os".to_owned(), os_section());
     tree.insert("runtime".to_owned(), runtime_section(state));
@@ -89,6 +91,22 @@ fn collect_status(state: &ApiState) -> Value {
         tree.insert("last_backup_time".to_owned(), json!(writer::format_time(time)));
     }
     Value::Object(tree)
+}
+
+/// Describes the memory budget. All sizes are in bytes.
+fn memory_section() -> Value {
+    let describe = |share: Share| {
+        (
+            share.name().to_owned(),
+            json!({"limit": share.limit(), "used": share.used()}),
+        )
+    };
+    json!({
+        "limit": memory::limit(),
+        "used": ProcessMemory::read().anonymous,
+        "under_pressure": memory::is_under_pressure(),
+        "shares": Map::from_iter(Share::ALL.map(describe)),
+    })
 }
 
 /// Describes change data capture, or returns `None` if `-cdc-config` is not set.

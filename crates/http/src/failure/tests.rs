@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use hyper::{HeaderMap, Method, Uri};
+use memory::{Reservation, Share};
 use service::{Caller, Error, FailureKind};
 
 use super::{operation_error, sql_error};
@@ -22,7 +23,7 @@ fn make_request(target: &'static str) -> ApiRequest {
         params,
         caller,
         body: None,
-        reservation: None,
+        memory: Reservation::new(Share::Requests),
     }
 }
 

@@ -9,10 +9,14 @@
 //!
 //! If a log entry produces several messages, they are numbered with `"part"`, and the final one has `"last":true`.
 
+use std::sync::Arc;
+
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::request::Cell;
 use command::rows::CellRef;
+use memory::Exhausted;
 use service::changes::ChangeSelection;
 
 use crate::json::writer::{self, JsonWriter, Pretty};
@@ -22,13 +26,6 @@ mod tests;
 
 /// Microseconds per millisecond. Timestamps are reported in milliseconds.
 const US_PER_MS: i64 = 1000;
-
-/// Upper bound on the JSON size of one change, excluding table names, column names and values. It includes the
-/// surrounding message, in case the change is sent on its own.
-const CHANGE_OVERHEAD_BYTES_MAX: usize = 256;
-
-/// Maximum JSON size of a number.
-const NUMBER_BYTES_MAX: usize = 32;
 
 /// A predicate that takes a table name and returns whether the client receives changes to that table.
 pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
@@ -49,7 +46,7 @@ pub struct ChangeView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedMessage {
     /// The message as JSON.
-    pub json: Vec<u8>,
+    pub json: Bytes,
     /// The log index from which the client can resume after this message, or `None` if more messages for the same log
     /// entry follow.
     pub resumes_after: Option<u64>,
@@ -58,7 +55,7 @@ pub struct FeedMessage {
 /// Converts change groups into the messages of one client's change feed.
 pub struct FeedEncoder {
     /// The changes that the client sees.
-    pub view: ChangeView,
+    pub view: Arc<ChangeView>,
     parts: PartCounter,
 }
 
@@ -174,43 +171,6 @@ impl ChangeSelection for ChangeView {
     fn needs_values(&self, table: &str) -> bool {
         !self.row_ids_only && (self.tables)(table)
     }
-
-    /// Returns twice the maximum size of the group's JSON, because the JSON is copied once before it is sent. Every row
-    /// repeats its table and column names, so even small rows can produce a lot of JSON.
-    fn output_bytes(&self, group: &ChangeGroup) -> usize {
-        let string_bytes = |text: &String| writer::string_bytes_max(text.as_bytes());
-        let names: Vec<Option<(usize, usize)>> = (group.tables.iter())
-            .map(|table| {
-                let columns = table.columns.iter().map(|name| string_bytes(name) + ":,".len());
-                (self.tables)(&table.name).then(|| (string_bytes(&table.name), columns.sum()))
-            })
-            .collect();
-        let change_bytes = |change: &Change| {
-            if change.kind() == ChangeKind::Schema {
-                return CHANGE_OVERHEAD_BYTES_MAX + string_bytes(&change.sql);
-            }
-            let Some(Some((table, columns))) = names.get(change.table as usize) else {
-                return 0;
-            };
-            let rows = [&change.before, &change.after]
-                .into_iter()
-                .filter(|cells| !cells.is_empty());
-            let rows = rows.map(|cells| columns + cells.iter().map(cell_bytes_max).sum::<usize>());
-            CHANGE_OVERHEAD_BYTES_MAX + table + rows.sum::<usize>()
-        };
-        let bytes = group.changes.iter().map(change_bytes);
-        bytes.fold(0, usize::saturating_add).saturating_mul(2)
-    }
-}
-
-/// Returns the maximum number of bytes that [`write_cell`] writes.
-fn cell_bytes_max(cell: &Cell) -> usize {
-    match cell.into() {
-        CellRef::Null => "null".len(),
-        CellRef::Integer(_) | CellRef::Real(_) => NUMBER_BYTES_MAX,
-        CellRef::Text(text) => writer::string_bytes_max(text),
-        CellRef::Blob(bytes) => bytes.len().div_ceil(3) * 4 + 2,
-    }
 }
 
 fn table_name<'g>(group: &'g ChangeGroup, change: &Change) -> &'g str {
@@ -259,7 +219,7 @@ impl FeedEncoder {
     /// Creates an encoder for one client.
     pub fn new(view: ChangeView) -> Self {
         Self {
-            view,
+            view: Arc::new(view),
             parts: PartCounter::default(),
         }
     }
@@ -270,13 +230,17 @@ impl FeedEncoder {
         let mut json = JsonWriter::new(Pretty::No);
         write_gap(&mut json, from, to);
         FeedMessage {
-            json: json.out,
+            json: json.out.take(),
             resumes_after: Some(to),
         }
     }
 
     /// Returns the messages for `group`, preserving the order of row changes and schema changes.
-    pub fn encode_group(&mut self, group: &ChangeGroup) -> Vec<FeedMessage> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if the messages do not fit in memory. The call can then be repeated.
+    pub fn encode_group(&mut self, group: &ChangeGroup) -> Result<Vec<FeedMessage>, Exhausted> {
         let mut contents = Vec::<MessageContent<'_>>::new();
         if group.is_reset {
             contents.push(MessageContent::Reset);
@@ -302,19 +266,26 @@ impl FeedEncoder {
             contents.push(MessageContent::Rows(Vec::new()));
         }
         let count = contents.len();
-        let mut messages = Vec::with_capacity(count);
+        let (mut messages, mut parts) = (Vec::with_capacity(count), self.parts);
         for (position, content) in contents.into_iter().enumerate() {
             let is_last = position + 1 == count && !group.has_more;
-            messages.push(self.encode_message(group, &content, is_last));
+            let mut json = JsonWriter::new(Pretty::No);
+            json.begin_object();
+            json.try_write(|json| self.write_content(json, group, &content))?;
+            parts.write_next(&mut json, is_last);
+            json.end_object();
+            messages.push(FeedMessage {
+                json: json.out.take(),
+                resumes_after: is_last.then_some(group.index),
+            });
         }
-        messages
+        self.parts = parts;
+        Ok(messages)
     }
 
-    fn encode_message(&mut self, group: &ChangeGroup, content: &MessageContent<'_>, is_last: bool) -> FeedMessage {
-        let mut json = JsonWriter::new(Pretty::No);
-        json.begin_object();
+    fn write_content(&self, json: &mut JsonWriter, group: &ChangeGroup, content: &MessageContent<'_>) {
         match content {
-            MessageContent::Rows(rows) => self.view.write_rows(&mut json, group, rows),
+            MessageContent::Rows(rows) => self.view.write_rows(json, group, rows),
             MessageContent::Schema(sql) => {
                 json.key("schema");
                 json.integer(group.index);
@@ -325,12 +296,6 @@ impl FeedEncoder {
                 json.key("reset");
                 json.integer(group.index);
             }
-        }
-        self.parts.write_next(&mut json, is_last);
-        json.end_object();
-        FeedMessage {
-            json: json.out,
-            resumes_after: is_last.then_some(group.index),
         }
     }
 }

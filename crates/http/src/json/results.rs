@@ -24,12 +24,15 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use command::error::{SqlError, code_name};
 use command::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
-use service::read::{CHUNK_BYTES, ENCODER_BYTES_PER_COLUMN_BYTE};
-use service::{EncodeError, MemoryReservation, ResultEncoder};
+use memory::{Exhausted, OutputBuffer, Share};
+use service::read::CHUNK_BYTES;
+use service::{EncodeError, ResultEncoder};
 
+use crate::json::large_row::{LargeRow, ValueFormat};
 use crate::json::writer::{self, JsonWriter, Mark, Pretty, push_string};
 
 #[cfg(test)]
@@ -98,11 +101,8 @@ pub struct ResultsWriter {
     unencodable: Option<EncodeError>,
     /// The warnings that have not been written yet; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
-    /// The memory reservation for the encoded results of a write, which are buffered in full instead of being streamed.
-    reply_memory: MemoryReservation,
-    /// Whether [`Self::write_reply`] stopped because the node's memory budget for reads and results is exhausted. If
-    /// so, the output is incomplete and the caller must discard it instead of calling [`Self::finish`].
-    pub is_out_of_memory: bool,
+    /// The values that are missing from the last row in `json`.
+    large_row: Option<LargeRow>,
 }
 
 /// Encodes the response to a read as its rows arrive.
@@ -141,8 +141,7 @@ impl ResultsWriter {
             has_sent_output: false,
             unencodable: None,
             warnings: Vec::new().into_iter(),
-            reply_memory: MemoryReservation::default(),
-            is_out_of_memory: false,
+            large_row: None,
         }
     }
 
@@ -155,12 +154,14 @@ impl ResultsWriter {
     }
 
     /// Writes one element for each statement result in `reply`.
-    pub fn write_reply(&mut self, reply: &WriteReply) {
-        for outcome in &reply.outcomes {
-            if self.write_outcome(outcome).is_break() {
-                return;
-            }
-        }
+    ///
+    /// # Errors
+    ///
+    /// Fails if the output does not fit in memory. The writer must then be discarded.
+    pub fn write_reply(&mut self, reply: &WriteReply) -> Result<(), Exhausted> {
+        self.json.out.begin_attempt();
+        let _ = (reply.outcomes.iter()).try_for_each(|outcome| self.write_outcome(outcome));
+        self.json.out.end_attempt()
     }
 
     /// Completes the response and returns the output that [`Self::take_output`] has not already returned.
@@ -169,7 +170,7 @@ impl ResultsWriter {
     ///
     /// Returns [`EncodeError`] if a value could not be encoded and no output has been taken for sending. If part of the
     /// response has already been taken, the error is written into the current statement's result instead.
-    pub fn finish(mut self, tail: &ResponseTail) -> Result<Vec<u8>, EncodeError> {
+    pub fn finish(mut self, tail: &ResponseTail) -> Result<Bytes, EncodeError> {
         if let Some(unencodable) = self.unencodable.take() {
             if !self.has_sent_output {
                 return Err(unencodable);
@@ -181,7 +182,7 @@ impl ResultsWriter {
         self.json.end_array();
         self.write_trailing_fields(tail);
         self.json.end_object();
-        Ok(self.json.out)
+        Ok(self.json.out.take())
     }
 
     fn write_trailing_fields(&mut self, tail: &ResponseTail) {
@@ -226,10 +227,7 @@ impl ResultsWriter {
         match &result.kind {
             Some(OutcomeKind::Changes(changes)) => self.write_changes(*changes, elapsed),
             Some(OutcomeKind::Rows(rows)) => self.write_rows(rows, elapsed),
-            Some(OutcomeKind::Error(error)) => {
-                self.reserve_reply_memory(writer::string_bytes_max(error.message.as_bytes()))?;
-                self.end(ResultEnd::Failed(error.clone()), Duration::ZERO)
-            }
+            Some(OutcomeKind::Error(error)) => self.end(ResultEnd::Failed(error.clone()), Duration::ZERO),
             // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
             None => self.write_changes(WriteCounters::default(), elapsed),
         }
@@ -269,49 +267,17 @@ impl ResultsWriter {
             types: result_set.types.clone(),
             tables: Vec::new(),
         };
-        self.reserve_reply_memory(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)?;
         self.columns(&columns)?;
         let mut cells = Vec::new();
         for row in &result_set.rows {
             cells.clear();
             cells.extend(row.cells.iter().map(CellRef::from));
-            self.reserve_reply_memory(self.row_bytes_max(&cells))?;
             self.row(&cells)?;
         }
         self.end(
             result_set.error.clone().map_or(ResultEnd::Complete, ResultEnd::Failed),
             elapsed,
         )
-    }
-
-    /// Reserves memory from the node's read memory budget for the output so far plus `more` bytes. Returns `Break` if
-    /// the budget is exhausted.
-    fn reserve_reply_memory(&mut self, more: usize) -> ControlFlow<()> {
-        self.is_out_of_memory = self.reply_memory.try_set(self.json.out.len() + more).is_err();
-        match self.is_out_of_memory {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    }
-
-    /// Returns the maximum number of bytes that [`Self::write_row`] writes for `cells`.
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // If `blob_array` is true, each BLOB byte takes up to three digits and a comma. If `pretty` is also true, each
-        // byte is on its own line, indented six levels.
-        let array_item_bytes = if self.style.pretty { 29 } else { 4 };
-        let columns = self.element.iter().flat_map(|element| &element.columns);
-        let cell_bytes = |(column, cell): (&Column, &CellRef<'_>)| {
-            let key_bytes = if self.style.associative { column.key.len() } else { 0 };
-            key_bytes
-                + match *cell {
-                    CellRef::Blob(bytes) if column.is_text => writer::value_bytes_max(CellRef::Text(bytes)),
-                    CellRef::Blob(bytes) if self.style.blob_array => {
-                        writer::value_bytes_max(CellRef::Null) + bytes.len() * array_item_bytes
-                    }
-                    cell => writer::value_bytes_max(cell),
-                }
-        };
-        columns.zip(cells).map(cell_bytes).sum()
     }
 
     /// Writes the column names and types. Call this only when the first row has arrived or the result has ended without
@@ -356,17 +322,62 @@ impl ResultsWriter {
             for at in column_order(columns) {
                 let column = &columns[*at];
                 self.json.encoded_key(&column.key);
-                write_cell(&mut self.json, column, cells[*at], self.style)?;
+                self.write_cell(column, cells[*at])?;
             }
             self.json.end_object();
             return Ok(());
         }
         self.json.begin_array();
         for (column, cell) in columns.iter().zip(cells) {
-            write_cell(&mut self.json, column, *cell, self.style)?;
+            self.write_cell(column, *cell)?;
         }
         self.json.end_array();
         Ok(())
+    }
+
+    /// Writes one value according to its storage class and its column's declared type. After an error, the writer may
+    /// contain partial output.
+    fn write_cell(&mut self, column: &Column, cell: CellRef<'_>) -> Result<(), CellError> {
+        let (json, style) = (&mut self.json, self.style);
+        match cell {
+            CellRef::Null => json.null(),
+            CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
+            CellRef::Integer(value) if column.is_time => {
+                let formatted = writer::format_integer_timestamp(value);
+                json.string(formatted.map_err(|error| CellError::Statement(error.to_string()))?);
+            }
+            CellRef::Integer(value) => json.integer(value),
+            CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
+            CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
+            CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
+            CellRef::Text(text) if style.stored_values && str::from_utf8(text).is_err() => {
+                return Err(CellError::Statement(format!(
+                    "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
+                    column.name
+                )));
+            }
+            CellRef::Text(text) if column.is_time => json.string(writer::format_text_timestamp(text)),
+            CellRef::Text(text) => self.write_bytes(text, ValueFormat::String),
+            CellRef::Blob(bytes) if column.is_text => self.write_bytes(bytes, ValueFormat::String),
+            CellRef::Blob(bytes) if style.blob_array => self.write_bytes(bytes, ValueFormat::ByteArray),
+            CellRef::Blob(bytes) => self.write_bytes(bytes, ValueFormat::Base64),
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn write_bytes(&mut self, bytes: &[u8], format: ValueFormat) {
+        let json = &mut self.json;
+        match (&mut self.large_row, format) {
+            (Some(row), _) => row.defer(json, bytes, format),
+            (None, ValueFormat::String) => json.string(bytes),
+            (None, ValueFormat::Base64) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
+            (None, ValueFormat::ByteArray) => {
+                json.begin_array();
+                bytes.iter().for_each(|byte| json.integer(*byte));
+                json.end_array();
+            }
+        }
     }
 
     fn close_successful_element(&mut self, element: Element, elapsed: Duration) {
@@ -409,32 +420,43 @@ impl ResultsWriter {
     }
 
     /// Takes the output written so far for sending. The writer can no longer rewind into that output.
-    fn take_output(&mut self) -> Vec<u8> {
+    fn take_output(&mut self) -> Bytes {
         if let Some(element) = &mut self.element {
             element.mark = None;
         }
         self.has_sent_output = true;
+        if let Some(row) = &mut self.large_row {
+            let (chunk, is_last) = row.render_chunk(&self.json.out);
+            if is_last {
+                self.large_row = None;
+                self.json.out.truncate(0);
+            }
+            return chunk;
+        }
         // The next chunk is likely to be the same size, so preallocate it.
         let length = self.json.out.len().min(2 * CHUNK_BYTES);
-        let next = Vec::with_capacity(length + length / 8);
-        std::mem::replace(&mut self.json.out, next)
+        let next = OutputBuffer::new(Share::Results, length + length / 8);
+        std::mem::replace(&mut self.json.out, next).take()
     }
 
     /// Writes a row. If a value cannot be encoded, discards the partially written row and records the error.
     fn add_row(&mut self, element: &mut Element, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         let mark = self.json.mark();
-        match self.write_row(&element.columns, cells) {
+        let written = self.write_row(&element.columns, cells);
+        if written.is_err() {
+            self.json.rewind(mark);
+            self.large_row = None;
+        }
+        match written {
             Ok(()) => {
                 element.has_rows = true;
                 ControlFlow::Continue(())
             }
             Err(CellError::Statement(message)) => {
-                self.json.rewind(mark);
                 element.error = Some(message);
                 ControlFlow::Continue(())
             }
             Err(CellError::Number(value)) => {
-                self.json.rewind(mark);
                 self.unencodable = Some(EncodeError(format!("json: unsupported value: {value}")));
                 ControlFlow::Break(())
             }
@@ -552,23 +574,29 @@ impl RowSink for JsonRowEncoder {
 }
 
 impl ResultEncoder for JsonRowEncoder {
-    fn pending_bytes(&self) -> usize {
-        self.results.json.out.len()
+    fn has_full_chunk(&self) -> bool {
+        let results = &self.results;
+        (results.json.out.len() >= CHUNK_BYTES || results.large_row.is_some()) && results.unencodable.is_none()
     }
 
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        self.results.row_bytes_max(cells)
+    fn large_row(&mut self, cells: &[CellRef<'_>], bytes: usize) -> Result<ControlFlow<()>, Exhausted> {
+        // The rows that follow an encoding error are ignored.
+        if self
+            .results
+            .element
+            .as_ref()
+            .is_some_and(|element| element.error.is_none())
+        {
+            self.results.large_row = Some(LargeRow::new(Share::Results.reserve(bytes)?));
+        }
+        Ok(self.row(cells))
     }
 
-    fn reserve(&mut self, bytes: usize) {
-        self.results.json.out.reserve(bytes);
-    }
-
-    fn take(&mut self) -> Vec<u8> {
+    fn take(&mut self) -> Bytes {
         self.results.take_output()
     }
 
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+    fn finish(self, end: ReadEnd) -> Result<Bytes, EncodeError> {
         self.results.finish(&ResponseTail {
             error: end.error,
             elapsed: self.began.elapsed(),
@@ -588,46 +616,8 @@ enum CellError {
     Number(&'static str),
 }
 
-/// Writes one value according to its storage class and its column's declared type. After an error, the writer may
-/// contain partial output.
-fn write_cell(
-    json: &mut JsonWriter,
-    column: &Column,
-    cell: CellRef<'_>,
-    style: ResponseStyle,
-) -> Result<(), CellError> {
-    match cell {
-        CellRef::Null => json.null(),
-        CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
-        CellRef::Integer(value) if column.is_time => {
-            let formatted = writer::format_integer_timestamp(value);
-            json.string(formatted.map_err(|error| CellError::Statement(error.to_string()))?);
-        }
-        CellRef::Integer(value) => json.integer(value),
-        CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
-        CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
-        CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
-        CellRef::Text(text) if style.stored_values && str::from_utf8(text).is_err() => {
-            return Err(CellError::Statement(format!(
-                "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
-                column.name
-            )));
-        }
-        CellRef::Text(text) if column.is_time => json.string(writer::format_text_timestamp(text)),
-        CellRef::Text(text) => json.string(text),
-        CellRef::Blob(bytes) if column.is_text => json.string(bytes),
-        CellRef::Blob(bytes) if style.blob_array => {
-            json.begin_array();
-            bytes.iter().for_each(|byte| json.integer(*byte));
-            json.end_array();
-        }
-        CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
-    }
-    Ok(())
-}
-
 /// Appends a REAL in a form that cannot be mistaken for an INTEGER. Infinity is written as in SQLite's `quote()`.
-fn push_stored_real(out: &mut Vec<u8>, value: f64) {
+fn push_stored_real(out: &mut OutputBuffer, value: f64) {
     if !value.is_finite() {
         return out.extend_from_slice(if value < 0.0 { b"-9.0e+999" } else { b"9.0e+999" });
     }
@@ -651,7 +641,7 @@ fn non_finite_name(value: f64) -> &'static str {
 #[derive(Debug)]
 struct Column {
     /// The column's name as a JSON string, qualified with the table name if requested.
-    key: Vec<u8>,
+    key: OutputBuffer,
     /// The same name as `key`, without JSON quoting and escaping.
     name: String,
     /// The declared type in lowercase, or an empty string if there is none.
@@ -708,7 +698,7 @@ impl Column {
             "" => name.to_owned(),
             table => format!("{table}.{name}"),
         };
-        let mut key = Vec::with_capacity(name.len() + 2);
+        let mut key = OutputBuffer::new(Share::Results, name.len() + 2);
         push_string(&mut key, name.as_bytes());
         Self {
             key,

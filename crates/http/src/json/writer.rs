@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use base64::Engine;
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Utc};
-use command::rows::CellRef;
+use memory::{Exhausted, OutputBuffer, Share};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -27,7 +27,7 @@ const INITIAL_CAPACITY: usize = 512;
 #[derive(Debug, Default)]
 pub struct JsonWriter {
     /// Bytes that have been written and not yet drained.
-    pub out: Vec<u8>,
+    pub out: OutputBuffer,
     pretty: bool,
     depth: usize,
     /// Whether the current array or object is still empty.
@@ -48,7 +48,7 @@ impl JsonWriter {
     /// Creates a writer with compact or indented output.
     pub fn new(style: Pretty) -> Self {
         Self {
-            out: Vec::with_capacity(INITIAL_CAPACITY),
+            out: OutputBuffer::new(Share::Results, INITIAL_CAPACITY),
             pretty: style == Pretty::Yes,
             is_first: true,
             ..Self::default()
@@ -56,7 +56,7 @@ impl JsonWriter {
     }
 
     /// Creates a writer that appends a compact document to `out`.
-    pub fn appending_to(out: Vec<u8>) -> Self {
+    pub fn appending_to(out: OutputBuffer) -> Self {
         Self {
             out,
             is_first: true,
@@ -127,7 +127,7 @@ impl JsonWriter {
     }
 
     /// Writes a value by calling `write`, which must append valid JSON to the buffer.
-    pub fn value(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+    pub fn value(&mut self, write: impl FnOnce(&mut OutputBuffer)) {
         self.write_separator();
         write(&mut self.out);
     }
@@ -177,6 +177,25 @@ impl JsonWriter {
         self.after_key = false;
     }
 
+    /// Calls `write`, and discards what it wrote if that does not fit in memory.
+    pub fn try_write<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> Result<T, Exhausted> {
+        let mark = self.mark();
+        self.out.begin_attempt();
+        let written = write(self);
+        self.out
+            .end_attempt()
+            .map(|()| written)
+            .inspect_err(|_| self.rewind(mark))
+    }
+
+    /// Returns what precedes each further item of the current array.
+    pub(super) fn item_separator(&self) -> Vec<u8> {
+        match self.pretty {
+            true => format!(",\n{}", "    ".repeat(self.depth)).into_bytes(),
+            false => b",".to_vec(),
+        }
+    }
+
     fn begin_container(&mut self, bracket: u8) {
         self.write_separator();
         self.out.push(bracket);
@@ -214,7 +233,7 @@ impl JsonWriter {
     fn break_line(&mut self) {
         if self.pretty {
             self.out.push(b'\n');
-            self.out.resize(self.out.len() + 4 * self.depth, b' ');
+            self.out.extend_with(4 * self.depth, b' ');
         }
     }
 }
@@ -256,46 +275,33 @@ static BYTE_CLASSES: [u8; 256] = {
     table
 };
 
-/// Returns the maximum number of bytes that [`push_string`] appends for `text`.
-pub fn string_bytes_max(text: &[u8]) -> usize {
-    // The worst cases are `\u0000` for one control byte, `\u2028` for a three-byte character, and `\ufffd` for one
-    // invalid byte.
-    let non_ascii_factor = if str::from_utf8(text).is_ok() { 2 } else { 6 };
-    let bytes = text
-        .iter()
-        .map(|byte| [1, 6, non_ascii_factor][usize::from(BYTE_CLASSES[usize::from(*byte)])]);
-    bytes.sum::<usize>() + 2
-}
-
-/// Returns the maximum JSON size of a value, with text encoded as a string and a BLOB as base64. Includes an allowance
-/// for surrounding punctuation, indentation and type tags.
-pub fn value_bytes_max(cell: CellRef<'_>) -> usize {
-    const OVERHEAD_BYTES: usize = 64;
-    OVERHEAD_BYTES
-        + match cell {
-            CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
-            CellRef::Text(text) => string_bytes_max(text),
-            CellRef::Blob(bytes) => bytes.len().div_ceil(3) * 4,
-        }
-}
-
 /// Appends `bytes` as a base64-encoded JSON string.
-pub fn push_base64(out: &mut Vec<u8>, engine: &impl Engine, bytes: &[u8]) {
+pub fn push_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
     out.push(b'"');
+    push_unquoted_base64(out, engine, bytes);
+    out.push(b'"');
+}
+
+pub(super) fn push_unquoted_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
     let begin = out.len();
-    out.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    // The buffer is large enough for padded base64, so this cannot fail.
-    let written = engine.encode_slice(bytes, &mut out[begin..]).unwrap_or(0);
-    out.truncate(begin + written);
-    out.push(b'"');
+    // There is room for padded base64, so encoding fails only if the buffer's attempt has failed.
+    let written = engine.encode_slice(bytes, out.extend_with(bytes.len().div_ceil(3) * 4, 0));
+    out.truncate(begin + written.unwrap_or(0));
 }
 
 /// Appends `text` as a JSON string, quotes included.
-pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
-    out.reserve(text.len() + 2);
+pub fn push_string(out: &mut OutputBuffer, text: &[u8]) {
     out.push(b'"');
+    push_unquoted_string(out, text);
+    out.push(b'"');
+}
+
+#[inline]
+pub(super) fn push_unquoted_string(out: &mut OutputBuffer, text: &[u8]) {
     let mut rest = text;
-    while let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0) {
+    while !out.has_failed()
+        && let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0)
+    {
         let (plain, special) = rest.split_at(at);
         out.extend_from_slice(plain);
         rest = match special[0] {
@@ -307,10 +313,9 @@ pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
         };
     }
     out.extend_from_slice(rest);
-    out.push(b'"');
 }
 
-fn push_escape(out: &mut Vec<u8>, byte: u8) {
+fn push_escape(out: &mut OutputBuffer, byte: u8) {
     const HEX: &[u8; 16] = b"0123456789abcdef";
     let short = match byte {
         b'"' | b'\\' => byte,
@@ -330,7 +335,7 @@ fn push_escape(out: &mut Vec<u8>, byte: u8) {
 
 /// Appends the non-ASCII bytes at the start of `text`, replacing each invalid UTF-8 byte with `\ufffd`. Returns the
 /// rest of `text`.
-fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
+fn push_non_ascii<'a>(out: &mut OutputBuffer, text: &'a [u8]) -> &'a [u8] {
     let end = text.iter().position(|byte| *byte < 0x80).unwrap_or(text.len());
     let (run, rest) = text.split_at(end);
     for chunk in run.utf8_chunks() {
@@ -343,7 +348,7 @@ fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
 }
 
 /// Appends `text`, escaping U+2028 and U+2029, which are not safe in JavaScript source.
-fn push_valid_utf8(out: &mut Vec<u8>, text: &str) {
+fn push_valid_utf8(out: &mut OutputBuffer, text: &str) {
     let mut rest = text;
     while let Some(at) = rest.find(['\u{2028}', '\u{2029}']) {
         out.extend_from_slice(&rest.as_bytes()[..at]);
@@ -365,7 +370,7 @@ const FIXED_NOTATION_MIN: f64 = 1e-6;
 
 /// Appends a finite double in Go's format: the shortest digits that round-trip, no trailing `.0`, and an exponent only
 /// for very large or very small values.
-pub fn push_float(out: &mut Vec<u8>, value: f64) {
+pub fn push_float(out: &mut OutputBuffer, value: f64) {
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(value);
     if let Some(whole) = text.strip_suffix(".0") {
@@ -414,11 +419,11 @@ fn significant_digits(text: &str) -> (Vec<u8>, i32) {
     (digits, point)
 }
 
-fn push_fixed_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_fixed_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     match usize::try_from(point) {
         Ok(point) if point >= digits.len() => {
             out.extend_from_slice(digits);
-            out.resize(out.len() + point - digits.len(), b'0');
+            out.extend_with(point - digits.len(), b'0');
         }
         Ok(point) if point > 0 => {
             out.extend_from_slice(&digits[..point]);
@@ -427,13 +432,13 @@ fn push_fixed_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
         }
         Ok(_) | Err(_) => {
             out.extend_from_slice(b"0.");
-            out.resize(out.len() + point.unsigned_abs() as usize, b'0');
+            out.extend_with(point.unsigned_abs() as usize, b'0');
             out.extend_from_slice(digits);
         }
     }
 }
 
-fn push_exponent_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_exponent_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     out.push(digits[0]);
     if digits.len() > 1 {
         out.push(b'.');

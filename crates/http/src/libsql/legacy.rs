@@ -10,6 +10,7 @@
 use base64::Engine;
 use command::request::Value;
 use hyper::StatusCode;
+use memory::OutputBuffer;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -98,7 +99,7 @@ pub async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
         return stopped_response(error);
     }
     match result {
-        Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", result.as_slice(), b"}"].concat()),
+        Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", &result[..], b"}"].concat()),
         Err(error) => error_response(StatusCode::BAD_REQUEST, &error),
     }
 }
@@ -120,7 +121,7 @@ pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
     if let Err(error) = stream.finish().await {
         return stopped_response(error);
     }
-    let mut out = b"{\"result\":".to_vec();
+    let mut out = OutputBuffer::from(&b"{\"result\":"[..]);
     write_batch_result(&results, &mut out);
     out.push(b'}');
     ok_response(JSON_CONTENT_TYPE, out)
@@ -197,7 +198,7 @@ struct TaggedValue<'j> {
 
 /// Converts comma-separated results whose values are tagged with their types to a JSON array of results with plain
 /// values.
-fn convert_to_plain_results(results: &[u8]) -> serde_json::Result<Vec<u8>> {
+fn convert_to_plain_results(results: &[u8]) -> serde_json::Result<OutputBuffer> {
     let results = [b"[", results, b"]"].concat();
     let mut json = JsonWriter::new(Pretty::No);
     json.begin_array();

@@ -7,14 +7,13 @@
 //!
 //! A missing field is equivalent to `null`. Unknown fields are ignored.
 
-use std::collections::BTreeMap;
-
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use command::request::Value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use service::read::run_cpu_bound;
 
 use crate::json::reader::count_items;
 
@@ -32,7 +31,7 @@ const CONDITION_DEPTH_MAX: usize = 32;
 
 /// Maximum size of a request body or WebSocket message. This limit also bounds the memory for error messages: a `serde`
 /// error quotes the offending string in full, using up to six bytes per input byte.
-const MESSAGE_BYTES_MAX: usize = 32 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 /// Maximum number of array and object items in a message. Each parsed item uses up to a few hundred bytes.
 const JSON_ITEMS_MAX: usize = 1_000_000;
@@ -108,33 +107,15 @@ impl StreamRequest {
         }
     }
 
-    /// Returns the total size in bytes of the strings in `stored_sql` that this request references by ID.
-    pub fn stored_bytes(&self, stored_sql: &BTreeMap<i32, String>) -> usize {
+    /// Returns the SQL of all statements in the request.
+    pub fn sql_sources(&mut self) -> Vec<&mut SqlSource> {
         match self {
-            Self::Execute(statement) => statement.text.stored_bytes(stored_sql),
-            Self::Batch(steps) => steps
-                .iter()
-                .map(|step| step.statement.text.stored_bytes(stored_sql))
-                .sum(),
-            Self::Sequence(text) | Self::Describe(text) => text.stored_bytes(stored_sql),
-            Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => 0,
-        }
-    }
-
-    /// Replaces SQL IDs with the stored SQL. Unknown IDs are left unchanged.
-    pub fn resolve_stored_sql(&mut self, stored_sql: &BTreeMap<i32, String>) {
-        let resolve = |text: &mut SqlSource| {
-            if let SqlSource::Stored(id) = text
-                && let Some(sql) = stored_sql.get(id)
-            {
-                *text = SqlSource::Inline(sql.clone());
+            Self::Execute(statement) => vec![&mut statement.text],
+            Self::Batch(steps) => steps.iter_mut().map(|step| &mut step.statement.text).collect(),
+            Self::Sequence(text) | Self::Describe(text) => vec![text],
+            Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => {
+                Vec::new()
             }
-        };
-        match self {
-            Self::Execute(statement) => resolve(&mut statement.text),
-            Self::Batch(steps) => steps.iter_mut().for_each(|step| resolve(&mut step.statement.text)),
-            Self::Sequence(text) | Self::Describe(text) => resolve(text),
-            Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => {}
         }
     }
 }
@@ -171,11 +152,11 @@ pub enum SqlSource {
 }
 
 impl SqlSource {
-    /// Returns the length of the referenced SQL in `stored_sql`, or 0 if the SQL is inline or the ID is unknown.
-    pub fn stored_bytes(&self, stored_sql: &BTreeMap<i32, String>) -> usize {
+    /// Returns the SQL, or an empty string for an ID.
+    pub fn inline_text(&self) -> &str {
         match self {
-            Self::Stored(id) => stored_sql.get(id).map_or(0, String::len),
-            Self::Inline(_) => 0,
+            Self::Inline(text) => text,
+            Self::Stored(_) => "",
         }
     }
 }
@@ -312,7 +293,7 @@ pub fn parse_message<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, HranaP
         );
         return Err(HranaProtocolError(text));
     }
-    serde_json::from_str(text)
+    run_cpu_bound(body.len() as u64 / 8, || serde_json::from_str(text))
         .map_err(|error| HranaProtocolError(format!("invalid Hrana request: {:.900}", error.to_string())))
 }
 

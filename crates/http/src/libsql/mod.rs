@@ -14,6 +14,7 @@ mod message;
 mod results;
 pub mod socket;
 mod statement;
+mod stored_sql;
 mod stream;
 mod transport;
 
@@ -22,15 +23,16 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
 use hyper::StatusCode;
+use memory::OutputBuffer;
 use service::session::KeyedRequest;
-use service::{Caller, MemoryReservation, Permission, ResponseBody};
+use service::{Caller, Permission, ResponseBody};
 use tokio::sync::mpsc;
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
-use crate::libsql::message::{BatchStep, CursorBody, PipelineBody, StreamRequest};
-use crate::libsql::results::{HranaError, ResultFormat, ResultWriter};
+use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody};
+use crate::libsql::results::{ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
     JSON_CONTENT_TYPE, ok_response, protocol_error_response, read_keyed_body, stopped_response,
@@ -86,22 +88,14 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         Ok(parsed) => parsed,
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
-    let mut out = b"{\"results\":[".to_vec();
-    let (mut memory, mut reserved) = (MemoryReservation::default(), Ok(()));
+    let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
     for (index, request) in requests.into_iter().enumerate() {
-        // Once a memory reservation fails, reject all later requests too. The rejected request may have been a BEGIN,
-        // and the statements that follow a BEGIN must not run outside their transaction.
-        reserved = reserved.and_then(|()| memory.try_set(out.len()));
         if index > 0 {
             out.push(b',');
         }
         let start = out.len();
         out.extend_from_slice(b"{\"type\":\"ok\",\"response\":");
-        let result = match &reserved {
-            Err(message) if request != StreamRequest::Close => Err(HranaError::new("RESPONSE_TOO_LARGE", message)),
-            _ => stream.handle_request(request, &mut out).await,
-        };
-        if let Err(error) = result {
+        if let Err(error) = stream.handle_request(request, &mut out).await {
             out.truncate(start);
             out.extend_from_slice(b"{\"type\":\"error\",\"error\":");
             error.write(&mut out);
@@ -123,8 +117,11 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     let parsed = message::parse_message(&body).and_then(|message: CursorBody<'_>| {
-        let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.into_steps()?))
+        let mut stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        let mut steps = message.into_steps()?;
+        let expanded = stream.expand_stored_sql(steps.iter_mut().map(|step| &mut step.statement.text));
+        expanded.map_err(|error| HranaProtocolError(error.message))?;
+        Ok((stream, steps))
     });
     let (stream, steps) = match parsed {
         Ok(parsed) => parsed,
@@ -141,7 +138,7 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
         return stopped_response(error);
     }
     let mut lines = cursor_first_line(&stream);
-    lines.append(&mut results.json);
+    lines.extend_from_slice(&results.json);
     lines.extend_from_slice(CURSOR_LAST_LINE);
     ok_response(CURSOR_CONTENT_TYPE, lines)
 }
@@ -151,9 +148,11 @@ const CURSOR_LAST_LINE: &[u8] = b"{\"type\":\"replication_index\",\"replication_
 
 /// Returns the first line of a cursor response, which contains the baton (the encoded stream state) for the next
 /// request.
-fn cursor_first_line(stream: &HranaStream<'_>) -> Vec<u8> {
+fn cursor_first_line(stream: &HranaStream<'_>) -> OutputBuffer {
     let baton = stream.baton().unwrap_or_default();
-    format!("{{\"baton\":\"{baton}\",\"base_url\":null}}\n").into_bytes()
+    format!("{{\"baton\":\"{baton}\",\"base_url\":null}}\n")
+        .as_bytes()
+        .into()
 }
 
 /// Maximum number of response chunks buffered for the client. Reads wait while the buffer is full.
@@ -187,9 +186,9 @@ async fn stream_cursor_response(
     };
     tokio::spawn(async move {
         // It is too late to change the status. Each failed step has its error in the body.
-        let (_, rest) = work.await;
+        let (_, mut rest) = work.await;
         // Sending fails only if the client has disconnected, so the error can be ignored.
-        sender.send(Ok(rest.into())).await.ok();
+        sender.send(Ok(rest.take())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
     ApiResponse {

@@ -17,22 +17,19 @@ use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
 use command::request::{OutcomeKind, RequestFailure, StatementResult, WriteReply};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
-use service::read::{ENCODER_BYTES_PER_COLUMN_BYTE, run_cpu_bound};
+use memory::{Exhausted, OutputBuffer, Reservation, Share};
+use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{
-    Error, FailureKind, KEY_EXPIRED, MemoryReservation, OUTCOME_UNKNOWN, REPLY_NOT_KEPT, ResponseBody, TruncatedBody,
-    WriteOutcome, into_reserved_bytes,
+    Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT, ResponseBody, TruncatedBody, WriteOutcome,
 };
 use sql::StatementKind;
 use tokio::sync::mpsc;
 
-use crate::json::writer::{push_base64, push_string, string_bytes_max, value_bytes_max};
+use crate::json::writer::{push_base64, push_string};
 use crate::libsql::message::{BASE64, StepCondition};
 
 /// Maximum size of the results buffered in memory for a response.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// Chunk size for a streaming response.
-const CHUNK_BYTES: usize = 64 * 1024;
 
 /// The error message for results that exceed [`RESULTS_BYTES_MAX`].
 const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OFFSET to read fewer rows per request";
@@ -79,7 +76,7 @@ pub enum ResultFormat {
 #[derive(Debug)]
 pub struct ResultWriter {
     /// The encoded results so far.
-    pub json: Vec<u8>,
+    pub json: OutputBuffer,
     format: ResultFormat,
     /// The outcome of each statement so far; `None` for a skipped statement.
     pub outcomes: Vec<Option<Result<(), HranaError>>>,
@@ -89,9 +86,8 @@ pub struct ResultWriter {
     rows: usize,
     /// The channel to which full chunks of `json` are sent, or `None` if the response is not streamed.
     chunks: Option<mpsc::Sender<CursorChunk>>,
-    /// The JSON-encoded size of the error messages in `outcomes`.
-    errors_bytes: usize,
-    memory: MemoryReservation,
+    /// Covers the error messages in `outcomes`.
+    errors_memory: Reservation,
 }
 
 impl HranaError {
@@ -130,7 +126,7 @@ impl HranaError {
     }
 
     /// Appends the error as a JSON object.
-    pub fn write(&self, out: &mut Vec<u8>) {
+    pub fn write(&self, out: &mut OutputBuffer) {
         out.extend_from_slice(b"{\"message\":");
         push_string(out, self.message.as_bytes());
         out.extend_from_slice(b",\"code\":");
@@ -140,6 +136,17 @@ impl HranaError {
             push_string(out, code.as_bytes());
         }
         out.push(b'}');
+    }
+}
+
+impl From<Exhausted> for HranaError {
+    fn from(denial: Exhausted) -> Self {
+        let code = if denial.is_too_large {
+            "SQLITE_TOOBIG"
+        } else {
+            "SQLITE_BUSY"
+        };
+        Self::new(code, denial.to_string())
     }
 }
 
@@ -179,14 +186,13 @@ impl ResultWriter {
     /// Creates an empty writer.
     pub fn new(format: ResultFormat) -> Self {
         Self {
-            json: Vec::new(),
+            json: OutputBuffer::default(),
             format,
             outcomes: Vec::new(),
             current_start: None,
             rows: 0,
             chunks: None,
-            errors_bytes: 0,
-            memory: MemoryReservation::default(),
+            errors_memory: Reservation::new(Share::Results),
         }
     }
 
@@ -202,19 +208,13 @@ impl ResultWriter {
     /// channel is full. Returns false if sending fails because the client has disconnected.
     pub async fn flush(&mut self) -> bool {
         match &self.chunks {
-            Some(chunks) if self.json.len() >= CHUNK_BYTES => {
-                self.memory.set(0);
-                chunks
-                    .send(Ok(into_reserved_bytes(std::mem::take(&mut self.json))))
-                    .await
-                    .is_ok()
-            }
+            Some(chunks) if self.json.len() >= CHUNK_BYTES => chunks.send(Ok(self.json.take())).await.is_ok(),
             _ => true,
         }
     }
 
     /// Returns all results as comma-separated JSON, or the error of the first failed statement.
-    pub fn into_json(self) -> Result<Vec<u8>, HranaError> {
+    pub fn into_json(self) -> Result<OutputBuffer, HranaError> {
         match self.outcomes.into_iter().flatten().find_map(Result::err) {
             Some(error) => Err(error),
             None => Ok(self.json),
@@ -274,8 +274,7 @@ impl ResultWriter {
     /// Records an error for the statement whose result is being written, or for the next statement if no result is in
     /// progress.
     pub fn record_error(&mut self, mut error: HranaError) {
-        self.errors_bytes += string_bytes_max(error.message.as_bytes());
-        if self.errors_bytes > MemoryReservation::STEP_BYTES && self.reserve_memory(0).is_err() {
+        if self.errors_memory.try_grow(error.message.len()).is_err() {
             error.message = error.message.chars().take(SHORT_ERROR_CHARS).collect();
         }
         match (self.format, self.current_start.take()) {
@@ -307,31 +306,30 @@ impl ResultWriter {
         }
     }
 
-    /// Reserves memory from the node's read memory budget for the buffered results plus `additional_bytes`. Fails with
-    /// a message for the client if the budget is exhausted or the buffered results exceed [`RESULTS_BYTES_MAX`].
-    fn reserve_memory(&mut self, additional_bytes: usize) -> Result<(), String> {
-        match self.json.len() + self.errors_bytes {
-            bytes if bytes > RESULTS_BYTES_MAX => Err(RESULTS_TOO_LARGE_MESSAGE.to_owned()),
-            bytes => self.memory.try_set(bytes + additional_bytes),
+    /// Calls `write`. Discards its output and returns a message for the client if the output does not fit in memory or
+    /// the buffered results exceed [`RESULTS_BYTES_MAX`].
+    fn try_write(&mut self, write: impl FnOnce(&mut Self)) -> Result<(), String> {
+        if self.json.len() > RESULTS_BYTES_MAX {
+            return Err(RESULTS_TOO_LARGE_MESSAGE.to_owned());
         }
+        self.json.begin_attempt();
+        write(self);
+        self.json.end_attempt().map_err(|denial| denial.to_string())
     }
 
-    /// Begins a result if there is memory for its columns. Fails like [`Self::reserve_memory`].
+    /// Begins a result if there is memory for its columns. Fails like [`Self::try_write`].
     fn try_begin_result(&mut self, columns: &Columns) -> Result<(), String> {
-        if !columns.names.is_empty() {
-            self.reserve_memory(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)?;
+        if columns.names.is_empty() {
+            self.begin_result(columns);
+            return Ok(());
         }
-        self.begin_result(columns);
-        Ok(())
+        let begun = self.try_write(|results| results.begin_result(columns));
+        begun.inspect_err(|_| self.current_start = None)
     }
 
-    /// Appends a row if there is memory for it. Fails like [`Self::reserve_memory`].
+    /// Appends a row if there is memory for it. Fails like [`Self::try_write`].
     fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), String> {
-        let bytes = cells.iter().copied().map(value_bytes_max).sum();
-        self.reserve_memory(bytes)?;
-        self.json.reserve(bytes);
-        self.push_row(cells);
-        Ok(())
+        self.try_write(|results| results.push_row(cells))
     }
 
     /// If `reserved` is an error, records it as the current statement's error and stops the read.
@@ -407,7 +405,7 @@ impl RowSink for ResultWriter {
 }
 
 /// Appends the result of a batch.
-pub fn write_batch_result(results: &ResultWriter, out: &mut Vec<u8>) {
+pub fn write_batch_result(results: &ResultWriter, out: &mut OutputBuffer) {
     out.extend_from_slice(b"{\"step_results\":[");
     out.extend_from_slice(&results.json);
     out.extend_from_slice(b"],\"step_errors\":[");
@@ -424,7 +422,7 @@ pub fn write_batch_result(results: &ResultWriter, out: &mut Vec<u8>) {
 }
 
 /// Appends a result's columns, without the enclosing brackets.
-pub fn write_columns(out: &mut Vec<u8>, names: &[String], types: &[String]) {
+pub fn write_columns(out: &mut OutputBuffer, names: &[String], types: &[String]) {
     for (index, name) in names.iter().enumerate() {
         out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });
         push_string(out, name.as_bytes());
@@ -438,7 +436,7 @@ pub fn write_columns(out: &mut Vec<u8>, names: &[String], types: &[String]) {
     }
 }
 
-fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
+fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
     match cell {
         CellRef::Null => out.extend_from_slice(b"{\"type\":\"null\"}"),
         CellRef::Integer(value) => {
@@ -552,7 +550,7 @@ pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut Resu
     }
 }
 
-/// Begins a result and adds its rows. Fails like [`ResultWriter::reserve_memory`].
+/// Begins a result and adds its rows. Fails like [`ResultWriter::try_write`].
 fn add_rows(result: &StatementResult, results: &mut ResultWriter) -> Result<(), String> {
     let Some(OutcomeKind::Rows(rows)) = &result.kind else {
         return results.try_begin_result(&Columns::default());

@@ -9,9 +9,9 @@
 //! lock. When the connection closes, its streams are closed and their transactions are rolled back.
 //!
 //! Invariant: an unauthenticated client is limited by [`LOGIN_TIMEOUT`] and [`LOGIN_BYTES_MAX`]. After authentication,
-//! the client's requests and unread responses count against the read memory budget.
+//! the client's requests and unread responses count against the memory budget.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -29,7 +29,8 @@ use hyper::http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
-use service::{Caller, CallerIdentity, Credentials, MemoryReservation, NonLeaderPolicy, Permission};
+use memory::{OutputBuffer, Reservation, Share};
+use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, mpsc};
 use tokio_tungstenite::WebSocketStream;
@@ -43,7 +44,8 @@ use crate::ApiState;
 use crate::connection_limits::BusyGuard;
 use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
-use crate::libsql::stream::{self, HranaStream as Connected, STORED_SQL_BYTES_MAX};
+use crate::libsql::stored_sql::StoredSql;
+use crate::libsql::stream::{self, HranaStream as Connected};
 use crate::request::DEFAULT_TIMEOUT;
 use crate::request::estimate_parsing_overhead;
 use crate::response::ApiResponse;
@@ -138,11 +140,11 @@ struct SocketMeter {
 }
 
 /// A socket wrapper that counts incoming bytes. A read fails if an unauthenticated client has sent more than
-/// [`LOGIN_BYTES_MAX`], or if the current message does not fit in the read memory budget.
+/// [`LOGIN_BYTES_MAX`], or if the current message does not fit in memory.
 struct MeteredSocket<S> {
     socket: S,
     meter: Arc<SocketMeter>,
-    memory: MemoryReservation,
+    memory: Reservation,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
@@ -153,7 +155,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
     ) -> Poll<io::Result<()>> {
         let bytes = self.meter.bytes.load(Ordering::Relaxed);
         let is_allowed = bytes <= LOGIN_BYTES_MAX || self.meter.is_logged_in.load(Ordering::Relaxed);
-        if !is_allowed || self.memory.try_set(bytes).is_err() {
+        if !is_allowed || self.memory.try_resize(bytes.saturating_sub(LOGIN_BYTES_MAX)).is_err() {
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
         let before = buffer.filled().len();
@@ -193,7 +195,7 @@ async fn serve_websocket(
     let socket = MeteredSocket {
         socket,
         meter: Arc::clone(&meter),
-        memory: MemoryReservation::default(),
+        memory: Reservation::new(Share::Requests),
     };
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
@@ -209,8 +211,8 @@ async fn serve_websocket(
         socket_permit: None,
         meter,
         queue_capacity: Arc::new(Semaphore::new(QUEUED_BYTES_MAX as usize)),
-        stored_sql: BTreeMap::new(),
-        stored_sql_memory: MemoryReservation::default(),
+        stored_sql: StoredSql::default(),
+        stored_sql_memory: Reservation::new(Share::Requests),
         streams: HashMap::new(),
         responses,
     };
@@ -256,7 +258,7 @@ struct QueuedRequest {
     identity: CallerIdentity,
     /// The permits that count this request's size against [`QUEUED_BYTES_MAX`] while the request is queued.
     permit: Option<OwnedSemaphorePermit>,
-    memory: MemoryReservation,
+    memory: Reservation,
 }
 
 /// The state of a WebSocket connection, owned by the task that reads from it.
@@ -271,8 +273,8 @@ struct Connection {
     /// Limits the total size of queued requests, with one permit per byte.
     queue_capacity: Arc<Semaphore>,
     /// Stored SQL by ID, shared by all streams.
-    stored_sql: BTreeMap<i32, String>,
-    stored_sql_memory: MemoryReservation,
+    stored_sql: StoredSql,
+    stored_sql_memory: Reservation,
     /// The request queue of each open stream, keyed by stream ID. Each stream runs in its own task.
     streams: HashMap<i32, mpsc::Sender<QueuedRequest>>,
     responses: mpsc::Sender<Message>,
@@ -343,7 +345,7 @@ impl Connection {
         }
         match &self.identity {
             Ok(_) => Message::text("{\"type\":\"hello_ok\"}"),
-            Err(error) => finish_message_with_error(b"{\"type\":\"hello_error\",\"error\":".to_vec(), error),
+            Err(error) => finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error),
         }
     }
 
@@ -377,19 +379,17 @@ impl Connection {
                 "open_stream"
             }
             SocketRequest::StoreSql(target_id, text) => {
-                let bytes = self.stored_sql.values().map(String::len).sum::<usize>() + text.len();
-                if bytes > STORED_SQL_BYTES_MAX || self.stored_sql_memory.try_set(bytes).is_err() {
-                    let error = HranaError::new(
-                        "SQL_STORE_TOO_LARGE",
-                        "stored SQL exceeds the size limit; remove unused statements with close_sql",
-                    );
+                let reserved = self.stored_sql_memory.try_grow(text.len()).map_err(HranaError::from);
+                let stored = reserved.and_then(|()| self.stored_sql.insert(target_id, text));
+                self.stored_sql_memory.resize(self.stored_sql.bytes());
+                if let Err(error) = stored {
                     return Some(error_response(id, &error));
                 }
-                self.stored_sql.insert(target_id, text);
                 "store_sql"
             }
             SocketRequest::CloseSql(target_id) => {
-                self.stored_sql.remove(&target_id);
+                self.stored_sql.remove(target_id);
+                self.stored_sql_memory.resize(self.stored_sql.bytes());
                 "close_sql"
             }
             SocketRequest::OnStream(target_id, hrana_request) => {
@@ -398,7 +398,7 @@ impl Connection {
                     request: hrana_request,
                     identity,
                     permit: None,
-                    memory: MemoryReservation::default(),
+                    memory: Reservation::new(Share::Requests),
                 };
                 let sent = self.queue_on_stream(target_id, queued, bytes).await;
                 return sent.err().map(|error| error_response(id, &error));
@@ -417,12 +417,16 @@ impl Connection {
         mut queued: QueuedRequest,
         bytes: usize,
     ) -> Result<(), HranaError> {
-        let bytes = bytes + queued.request.stored_bytes(&self.stored_sql);
-        let too_large = |message| HranaError::new("SQLITE_TOOBIG", message);
-        queued.memory.try_set(bytes).map_err(too_large)?;
         // Replace the IDs of stored SQL with the SQL text now, because a `close_sql` request may remove the text before
         // this request runs.
-        queued.request.resolve_stored_sql(&self.stored_sql);
+        self.stored_sql
+            .expand(queued.request.sql_sources(), &mut queued.memory)?;
+        let bytes = bytes + queued.memory.bytes();
+        match bytes <= LOGIN_BYTES_MAX {
+            // Rejecting a small request, such as COMMIT or `close_stream`, would free less memory than running it.
+            true => queued.memory.resize(bytes),
+            false => queued.memory.try_resize(bytes)?,
+        }
         let share = bytes.min(QUEUED_BYTES_MAX as usize) as u32;
         queued.permit = Arc::clone(&self.queue_capacity).acquire_many_owned(share).await.ok();
         let stream = match queued.request {
@@ -453,7 +457,8 @@ async fn run_stream(
         drop(queued.permit);
         let (id, request, caller) = (queued.id, queued.request, caller(queued.identity));
         let mut resumed = Connected::resume(&state.service, &caller, stream);
-        let mut out = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":").into_bytes();
+        let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
+        let mut out = OutputBuffer::from(prefix.as_bytes());
         let response = match resumed.handle_request(request, &mut out).await {
             Ok(()) => {
                 out.push(b'}');
@@ -473,17 +478,18 @@ async fn run_stream(
 /// Returns the response for a failed request.
 fn error_response(id: i32, error: &HranaError) -> Message {
     let prefix = format!("{{\"type\":\"response_error\",\"request_id\":{id},\"error\":");
-    finish_message_with_error(prefix.into_bytes(), error)
+    finish_message_with_error(&prefix, error)
 }
 
-/// Appends `error` and the closing brace to the partial JSON message in `out`.
-fn finish_message_with_error(mut out: Vec<u8>, error: &HranaError) -> Message {
+/// Appends `error` and the closing brace to the partial JSON message `prefix`.
+fn finish_message_with_error(prefix: &str, error: &HranaError) -> Message {
+    let mut out = OutputBuffer::from(prefix.as_bytes());
     error.write(&mut out);
     out.push(b'}');
     text_message(out)
 }
 
-fn text_message(json: Vec<u8>) -> Message {
+fn text_message(mut json: OutputBuffer) -> Message {
     // The conversion cannot fail, because the JSON encoder replaces any invalid UTF-8 that it reads from the database.
-    Message::Text(service::into_reserved_bytes(json).try_into().unwrap_or_default())
+    Message::Text(json.take().try_into().unwrap_or_default())
 }

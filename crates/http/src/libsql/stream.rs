@@ -12,10 +12,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use command::request::{ReadLevel, RequestKind, Statement};
 use command::rows::RowEncoder;
+use memory::{OutputBuffer, Reservation, Share};
 use serde::{Deserialize, Serialize};
+use service::read::run_cpu_bound;
 use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
-use service::{Caller, Error, MemoryReservation, ReadConsistency, Service, SqlRequest};
+use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
 use sql::{BeginMode, Control, Setting, StatementKind};
+use tokio::task::coop;
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
@@ -24,14 +27,17 @@ use crate::libsql::results::{
     evaluate_condition, write_batch_result, write_columns,
 };
 use crate::libsql::statement::ClassifiedStatement;
-
-/// Maximum total size of a stream's stored SQL, which is sent in the baton with every request.
-pub const STORED_SQL_BYTES_MAX: usize = 4 * 1024 * 1024;
+use crate::libsql::stored_sql::StoredSql;
 
 /// A Hrana stream, while one request is being handled.
 pub struct HranaStream<'r> {
     session: Session<'r>,
-    stored_sql: BTreeMap<i32, String>,
+    stored_sql: StoredSql,
+    /// Covers the copies of stored SQL that the statements of this HTTP request refer to.
+    expanded_sql_memory: Reservation,
+    /// Set when a request is rejected for lack of memory. All later requests are rejected too: the first one may have
+    /// been a BEGIN, and the statements that follow a BEGIN must not run outside their transaction.
+    rejection: Option<HranaError>,
     is_closed: bool,
     /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
     request_position: u64,
@@ -41,7 +47,7 @@ pub struct HranaStream<'r> {
 #[derive(Clone, Debug)]
 pub struct StreamState {
     session: SessionState,
-    stored_sql: BTreeMap<i32, String>,
+    stored_sql: StoredSql,
 }
 
 /// The JSON inside a baton.
@@ -60,16 +66,20 @@ impl Default for StreamState {
         session.set(Setting::ForeignKeys, true);
         Self {
             session,
-            stored_sql: BTreeMap::new(),
+            stored_sql: StoredSql::default(),
         }
     }
 }
 
 impl StreamState {
     fn from_baton(baton: &str) -> Option<Self> {
-        let Baton { session, stored_sql } = message::parse_message(&URL_SAFE_NO_PAD.decode(baton).ok()?).ok()?;
+        let Baton::<BTreeMap<i32, String>> { session, stored_sql } =
+            message::parse_message(&URL_SAFE_NO_PAD.decode(baton).ok()?).ok()?;
         let session = session.parse().ok()?;
-        Some(Self { session, stored_sql })
+        Some(Self {
+            session,
+            stored_sql: stored_sql.into(),
+        })
     }
 }
 
@@ -79,6 +89,8 @@ impl<'r> HranaStream<'r> {
         Self {
             session: Session::resume(service, caller, state.session),
             stored_sql: state.stored_sql,
+            expanded_sql_memory: Reservation::new(Share::Requests),
+            rejection: None,
             is_closed: false,
             request_position: 0,
         }
@@ -106,7 +118,7 @@ impl<'r> HranaStream<'r> {
     pub fn baton(&self) -> Option<String> {
         let baton = Baton {
             session: self.session.state.to_string(),
-            stored_sql: &self.stored_sql,
+            stored_sql: self.stored_sql.by_id(),
         };
         // Serialization cannot fail. JSON requires string keys, but `serde_json` converts the integer keys of
         // `stored_sql` to strings.
@@ -116,11 +128,16 @@ impl<'r> HranaStream<'r> {
     /// Returns whether `steps` are certain to leave the stream's state unchanged. If so, the baton for the next request
     /// can be computed before the steps run.
     pub fn is_unchanged_by(&self, steps: &[BatchStep]) -> bool {
-        let is_query = |step: &BatchStep| {
-            let text = self.resolve_sql(step.statement.text.clone()).unwrap_or_default();
-            sql::classify(&text) == StatementKind::Query
-        };
-        self.session.state.is_unchanged_by_queries() && steps.iter().all(is_query)
+        let is_query = |step: &BatchStep| sql::classify(step.statement.text.inline_text()) == StatementKind::Query;
+        self.session.state.is_unchanged_by_queries() && run_cpu_bound(batch_cost(steps), || steps.iter().all(is_query))
+    }
+
+    /// Replaces the IDs of stored SQL in `sources` with the SQL; see [`StoredSql::expand`].
+    pub fn expand_stored_sql<'s>(
+        &mut self,
+        sources: impl IntoIterator<Item = &'s mut SqlSource>,
+    ) -> Result<(), HranaError> {
+        self.stored_sql.expand(sources, &mut self.expanded_sql_memory)
     }
 
     /// Returns the stream's state, which [`Self::resume`] accepts for the next request.
@@ -136,9 +153,24 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Runs a request and appends its response to `out`. On error, `out` is unchanged.
-    pub async fn handle_request(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), HranaError> {
+    pub async fn handle_request(
+        &mut self,
+        mut request: StreamRequest,
+        out: &mut OutputBuffer,
+    ) -> Result<(), HranaError> {
         self.request_position = self.request_position.wrapping_add(1 << 32);
         self.session.set_position(self.request_position);
+        // Many requests complete without waiting for anything, so let other tasks run now and then.
+        coop::consume_budget().await;
+        if self.rejection.is_none() {
+            self.rejection = match out.check_room() {
+                Ok(()) => self.expand_stored_sql(request.sql_sources()).err(),
+                Err(denial) => Some(HranaError::new("RESPONSE_TOO_LARGE", denial.to_string())),
+            };
+        }
+        if let Some(rejection) = self.rejection.clone().filter(|_| request != StreamRequest::Close) {
+            return Err(rejection);
+        }
         let start = out.len();
         out.extend_from_slice(format!("{{\"type\":\"{}\"", request.name()).as_bytes());
         let result = self.write_response_fields(request, out).await;
@@ -150,7 +182,11 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Runs a request, and appends the fields of its response.
-    async fn write_response_fields(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), HranaError> {
+    async fn write_response_fields(
+        &mut self,
+        request: StreamRequest,
+        out: &mut OutputBuffer,
+    ) -> Result<(), HranaError> {
         match request {
             StreamRequest::Execute(statement) => {
                 let result = self.execute(statement).await?;
@@ -164,7 +200,7 @@ impl<'r> HranaStream<'r> {
                 write_batch_result(&results, out);
             }
             StreamRequest::Sequence(text) => {
-                for statement in sql::split_statements(&self.resolve_sql(text)?) {
+                for statement in sql::split_statements(&into_text(text)?) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
@@ -175,21 +211,9 @@ impl<'r> HranaStream<'r> {
                     }
                 }
             }
-            StreamRequest::Describe(text) => self.describe(&self.resolve_sql(text)?, out).await?,
-            StreamRequest::StoreSql(id, text) => {
-                let bytes: usize = self.stored_sql.values().map(String::len).sum();
-                if bytes + text.len() > STORED_SQL_BYTES_MAX {
-                    return Err(HranaError::new(
-                        "SQL_STORE_TOO_LARGE",
-                        format!(
-                            "stored SQL exceeds the limit of {STORED_SQL_BYTES_MAX} bytes per stream; send the SQL \
-                             with the statement instead"
-                        ),
-                    ));
-                }
-                self.stored_sql.insert(id, text);
-            }
-            StreamRequest::CloseSql(id) => drop(self.stored_sql.remove(&id)),
+            StreamRequest::Describe(text) => self.describe(&into_text(text)?, out).await?,
+            StreamRequest::StoreSql(id, text) => self.stored_sql.insert(id, text)?,
+            StreamRequest::CloseSql(id) => self.stored_sql.remove(id),
             StreamRequest::GetAutocommit => {
                 out.extend_from_slice(format!(",\"is_autocommit\":{}", self.is_autocommit()).as_bytes());
             }
@@ -205,11 +229,11 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Runs one statement and returns its result as JSON.
-    pub async fn execute(&mut self, statement: message::HranaStatement) -> Result<Vec<u8>, HranaError> {
-        self.run_one(self.validate_statement(statement)?).await
+    pub async fn execute(&mut self, statement: message::HranaStatement) -> Result<OutputBuffer, HranaError> {
+        self.run_one(validate_statement(statement)?).await
     }
 
-    async fn run_one(&mut self, statement: ClassifiedStatement) -> Result<Vec<u8>, HranaError> {
+    async fn run_one(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
         self.run_group(vec![statement], &mut results).await;
         results.into_json()
@@ -224,10 +248,8 @@ impl<'r> HranaStream<'r> {
     pub async fn execute_atomically(
         &mut self,
         statements: Vec<message::HranaStatement>,
-    ) -> Result<Vec<u8>, HranaError> {
-        let group = statements
-            .into_iter()
-            .map(|statement| self.validate_statement(statement));
+    ) -> Result<OutputBuffer, HranaError> {
+        let group = statements.into_iter().map(validate_statement);
         let group = group.collect::<Result<Vec<_>, _>>()?;
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
         let has = |is_match: fn(&StatementKind) -> bool| group.iter().any(|statement| is_match(&statement.kind));
@@ -259,17 +281,9 @@ impl<'r> HranaStream<'r> {
 
     /// Runs the steps of a batch in order, skipping any step whose condition is false.
     pub async fn run_batch(&mut self, steps: Vec<BatchStep>, results: &mut ResultWriter) {
-        // Each step gets its own copy of any stored SQL, so reserve memory for the copies.
-        let stored = steps
-            .iter()
-            .map(|step| step.statement.text.stored_bytes(&self.stored_sql));
-        let mut memory = MemoryReservation::default();
-        if let Err(message) = memory.try_set(stored.sum()) {
-            let error = HranaError::new("SQLITE_TOOBIG", message);
-            return steps.iter().for_each(|_| results.record_error(error.clone()));
-        }
-        let validate = |step: BatchStep| (step.condition, self.validate_statement(step.statement));
-        let steps: Vec<ValidatedStep> = steps.into_iter().map(validate).collect();
+        let cost = batch_cost(&steps);
+        let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
+        let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
@@ -321,6 +335,7 @@ impl<'r> HranaStream<'r> {
         if group.is_empty() {
             return GroupOutcome::Applied;
         }
+        coop::consume_budget().await;
         let kind = match (
             group.iter().all(ClassifiedStatement::is_query),
             group.iter().any(ClassifiedStatement::is_query),
@@ -350,7 +365,7 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Describes the first statement of `text`.
-    async fn describe(&mut self, text: &str, out: &mut Vec<u8>) -> Result<(), HranaError> {
+    async fn describe(&mut self, text: &str, out: &mut OutputBuffer) -> Result<(), HranaError> {
         let first = ClassifiedStatement::new(sql::split_statements(text).next().unwrap_or_default());
         let described = self.session.describe(&first.statement.sql).await;
         let description = described.map_err(HranaError::from_failed_prepare)?;
@@ -372,22 +387,32 @@ impl<'r> HranaStream<'r> {
         out.extend_from_slice(flags.as_bytes());
         Ok(())
     }
+}
 
-    /// Returns the SQL text of `source`. If `source` is an ID, looks it up in the stream's stored SQL.
-    fn resolve_sql(&self, source: SqlSource) -> Result<String, HranaError> {
-        match source {
-            SqlSource::Inline(sql) => Ok(sql),
-            SqlSource::Stored(id) => self.stored_sql.get(&id).cloned().ok_or_else(|| {
-                let message = format!("no SQL is stored with ID {id} on this stream");
-                HranaError::new("SQL_NOT_STORED", message)
-            }),
-        }
+/// Returns the SQL text of `source`. An ID that was not expanded is unknown.
+fn into_text(source: SqlSource) -> Result<String, HranaError> {
+    match source {
+        SqlSource::Inline(sql) => Ok(sql),
+        SqlSource::Stored(id) => Err(HranaError::new(
+            "SQL_NOT_STORED",
+            format!("no SQL is stored with ID {id} on this stream"),
+        )),
     }
+}
 
-    /// Validates and classifies a statement without accessing the database.
-    fn validate_statement(&self, statement: message::HranaStatement) -> Result<ClassifiedStatement, HranaError> {
-        ClassifiedStatement::with_arguments(&self.resolve_sql(statement.text)?, statement.arguments)
-    }
+/// Validates and classifies a statement without accessing the database.
+fn validate_statement(statement: message::HranaStatement) -> Result<ClassifiedStatement, HranaError> {
+    let text = into_text(statement.text)?;
+    run_cpu_bound(text.len() as u64, || {
+        ClassifiedStatement::with_arguments(&text, statement.arguments)
+    })
+}
+
+/// Returns the size to pass to [`run_cpu_bound`] for tokenizing `steps`. A step has a fixed cost, because a parameter
+/// such as `?32766` is expensive although it is short.
+fn batch_cost(steps: &[BatchStep]) -> u64 {
+    let step_cost = |step: &BatchStep| 128 + step.statement.text.inline_text().len() as u64;
+    steps.iter().map(step_cost).sum()
 }
 
 /// A batch step's condition, and its statement or the reason why the statement is invalid.

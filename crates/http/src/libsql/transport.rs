@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
-use crate::response::ApiResponse;
+use crate::response::{ApiResponse, Payload};
 
 /// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
 pub(super) const JSON_CONTENT_TYPE: &str = "application/json";
@@ -28,7 +28,7 @@ pub(super) async fn read_keyed_body(
     Ok((body, keyed))
 }
 
-pub(super) fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
+pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {
     ApiResponse {
         content_type,
         payload: body.into(),

@@ -20,11 +20,11 @@ fn make_result(key: &str, rows: &[(i64, &str)]) -> Result<ResultSet, String> {
         assert!(lines.row(&cells).is_continue());
     }
     assert!(lines.end(ResultEnd::Complete, Duration::ZERO).is_continue());
-    parse_results(&lines.out).remove(0)
+    parse_results(&lines.out.take()).remove(0)
 }
 
 fn diff_json(key: &str, before: &[(i64, &str)], after: &[(i64, &str)]) -> String {
-    String::from_utf8(make_diff_message(&make_result(key, before), &make_result(key, after))).unwrap()
+    String::from_utf8(make_diff_message(&make_result(key, before), &make_result(key, after)).to_vec()).unwrap()
 }
 
 #[test]

@@ -386,7 +386,7 @@ async fn changes_that_exceed_memory_pause_delivery_with_an_error() {
     let (_temp_dir, dir) = temp_data_dir();
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
     let config = write_cdc_config(dir.parent().unwrap(), &sink, "5s");
-    let server = TestServer::start(&dir, &["-cdc-config", &config]).await;
+    let server = TestServer::start(&dir, &["-cdc-config", &config, "-memory-limit", "268435456"]).await;
     let mut feed = JsonLineStream::open(&server, "/db/changes?tables=wide").await;
     let from = feed.next().await["through"].clone();
     // In JSON, each `<` is escaped as six bytes, so the column name takes 6 MB. Each of the 100,000 rows repeats the
@@ -400,7 +400,7 @@ async fn changes_that_exceed_memory_pause_delivery_with_an_error() {
     }
     let after = insert_rows(&server, 1).await;
 
-    let rejection = "exceed this node's available read memory";
+    let rejection = "need more memory than this node has left";
     assert!(feed.next().await["schema"].is_u64() && feed.next().await["schema"].is_u64());
     let ended = feed.next().await;
     assert!(ended["error"].as_str().unwrap().contains(rejection), "{ended}");

@@ -20,6 +20,7 @@ mod divergence;
 mod docker_entrypoint;
 mod extensions;
 mod headers;
+mod memory_limit;
 mod monitoring;
 mod node;
 mod peer_authentication;

@@ -13,7 +13,7 @@ use crate::server::{
     Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
 };
 
-/// The memory limit for each node: 1 GiB, which is the minimum that a node needs to apply any write.
+/// The memory limit for each node: 1 GiB.
 const MEMORY_LIMIT_BYTES: &str = "1073741824";
 
 /// A cgroup that limits a node's memory. The cgroup is removed on drop, so drop it only after the node has exited.
@@ -94,16 +94,13 @@ async fn attack_memory(node: &TestServer) {
     write!(client, "{head}: {}\r\n\r\n{named}", named.len()).unwrap();
     client.read_exact(&mut vec![0; 1_000_000]).unwrap();
     drop(client);
-    for response in [
-        node.send(Method::POST, "/db/query", &within, &reads).await,
-        node.post("/v2/pipeline", &copies.to_string()).await,
-    ] {
-        assert!(
-            response.body.contains("more memory than this node has left"),
-            "{:.500}",
-            response.body
-        );
-    }
+    let response = node.send(Method::POST, "/db/query", &within, &reads).await.body;
+    assert!(
+        response.contains("more memory than this node has left"),
+        "{response:.500}"
+    );
+    let response = node.post("/v2/pipeline", &copies.to_string()).await.body;
+    assert!(response.contains("bytes of stored SQL"), "{response:.500}");
 }
 
 /// Sends the requests that a malicious web site or an unauthenticated peer could send, and asserts that they are
@@ -227,7 +224,13 @@ async fn assert_survives_attack(count: usize) {
 async fn node_survives_responses_much_larger_than_their_values() {
     let group = MemoryCgroup::new("responses");
     let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start_in_shell(&group.shell_command_to_enter(), &[], &dir, &[]).await;
+    let node = TestServer::start_in_shell(
+        &group.shell_command_to_enter(),
+        &[],
+        &dir,
+        &["-http-stall-timeout", "1h"],
+    )
+    .await;
     execute_sql(&node, "CREATE TABLE b(x BLOB)").await;
     execute_sql(
         &node,
@@ -242,7 +245,6 @@ async fn node_survives_responses_much_larger_than_their_values() {
     let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
     let (no_memory, has_run) = ("more memory than this node has left", "the request was applied");
     for (path, body, expected) in [
-        ("/db/query", json!([escaped]), no_memory),
         ("/db/subscribe", json!([escaped]), no_memory),
         ("/v2/pipeline", pipeline, no_memory),
         ("/", json!({"statements": [escaped]}), no_memory),
@@ -270,7 +272,7 @@ async fn node_survives_responses_much_larger_than_their_values() {
     let rows = query_sql(&node, "SELECT count(*) FROM b").await;
     assert!(rows.contains("[[2]]"), "{rows}");
 
-    // The eight rows of the following query together exceed the node's memory limit for reads, so the server must wait
+    // The eight rows of the following query together exceed the node's share for results, so the server must wait
     // until the client has received one row before it produces the next.
     execute_sql(&node, "UPDATE b SET x=zeroblob(30000000)").await;
     let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;

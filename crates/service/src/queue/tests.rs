@@ -50,7 +50,7 @@ async fn start_node(dir: &TempDir) -> (Node, Service) {
 
 async fn enqueue(service: &Service, sql: &str) -> QueuedWrite {
     let (queue, statements) = (service.queue(), vec![Statement::new(sql)]);
-    let permit = queue.try_reserve(sql.len()).unwrap();
+    let permit = memory::Share::QueuedWrites.reserve(sql.len()).unwrap();
     queue.push(CallerIdentity::TRUSTED, statements, permit).await.unwrap()
 }
 

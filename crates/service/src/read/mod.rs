@@ -17,8 +17,7 @@
 //! * If the client is still not keeping up after that time, the rest of the result is spilled to a temporary file. The
 //!   read can then finish and release its SQLite snapshot without waiting for the client, unless the file fills up.
 //! * A truncated body always ends with an error, so it cannot be mistaken for a complete body.
-//! * A large row counts toward the node's memory limit for reads from just before it is encoded until the client
-//!   consumes it ([`MeteredEncoder`]).
+//! * A row that does not fit in [`Share::Results`] fails its statement ([`MeteredEncoder`]).
 //! * Dropping a body cancels its read.
 
 pub mod queries;
@@ -37,7 +36,7 @@ use command::error::{SQLITE_NOMEM, SqlError};
 use command::request::{ReadLevel, Statement, StatementDescription};
 use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
-use sqlite::limits::{MemoryReservation, into_reserved_bytes};
+use memory::{Exhausted, Share};
 use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
 use store::Node;
 use store::environment::Runner;
@@ -61,8 +60,8 @@ pub const CHUNK_BYTES: usize = 32 * 1024;
 /// buffer is full.
 pub const CHUNKS_MAX: usize = 4;
 
-/// Maximum number of reader threads. The rest of Tokio's blocking pool (512 threads by default) is left for snapshots,
-/// backups and status requests.
+/// Maximum number of reader threads. The rest of the 512 low-priority threads is left for interactive transactions,
+/// loads and snapshots.
 const READER_THREADS_MAX: usize = 384;
 
 /// Maximum time that a read waits for a thread and a connection.
@@ -97,7 +96,7 @@ pub(crate) async fn run<E: ResultEncoder>(
     if !try_run_inline(service, backend, &query, &mut inline_sink) {
         // Box the future for a threaded read, so that it does not enlarge this function's future in the common, inline
         // case.
-        return Box::pin(thread::run(service, backend, query, MeteredEncoder::new(encoder()))).await;
+        return Box::pin(thread::run(service, backend, query, encoder())).await;
     }
     let elapsed = query.caller.started_at.elapsed();
     if service.is_slow(elapsed) {
@@ -112,7 +111,7 @@ pub(crate) async fn run<E: ResultEncoder>(
     if bytes_max > 0 && bytes.len() as u64 > bytes_max {
         return Err(result_too_large_error(bytes_max));
     }
-    Ok(ResponseBody::Complete(bytes.into()))
+    Ok(ResponseBody::Complete(bytes))
 }
 
 /// A read that is ready to run, because this node has confirmed that it can satisfy the read's consistency level.
@@ -147,13 +146,10 @@ fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_
 /// A sink that stops a read as soon as its result exceeds one chunk.
 struct SingleChunkSink<E>(E);
 
-impl<E: ResultEncoder> SingleChunkSink<E> {
-    fn check_capacity(&self) -> ControlFlow<()> {
-        if self.0.pending_bytes() < CHUNK_BYTES {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        }
+fn stop_if_full(encoder: &impl ResultEncoder) -> ControlFlow<()> {
+    match encoder.has_full_chunk() {
+        true => ControlFlow::Break(()),
+        false => ControlFlow::Continue(()),
     }
 }
 
@@ -170,12 +166,12 @@ impl<E: ResultEncoder> RowSink for SingleChunkSink<E> {
             return ControlFlow::Break(());
         }
         self.0.row(cells)?;
-        self.check_capacity()
+        stop_if_full(&self.0)
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.0.end(end, elapsed)?;
-        self.check_capacity()
+        stop_if_full(&self.0)
     }
 }
 
@@ -256,6 +252,9 @@ impl Reads {
     /// Waits until a thread and a connection are available for a read. The read must keep the returned permit until it
     /// finishes.
     pub(crate) async fn admit(&self, deadline: Option<Instant>) -> Result<OwnedSemaphorePermit, AdmissionError> {
+        if memory::is_under_pressure() {
+            return Err(AdmissionError::MemoryPressure);
+        }
         let (until, failure) = match (deadline, Instant::now() + ADMISSION_TIMEOUT) {
             (Some(deadline), longest) if deadline < longest => (deadline, AdmissionError::DeadlineExceeded),
             (_, longest) => (longest, AdmissionError::Busy),
@@ -279,12 +278,17 @@ pub(crate) enum AdmissionError {
     DeadlineExceeded,
     /// No thread became available within [`ADMISSION_TIMEOUT`].
     Busy,
+    /// The memory use of the process is near its limit.
+    MemoryPressure,
 }
 
 impl From<AdmissionError> for Error {
     fn from(error: AdmissionError) -> Self {
         match error {
             AdmissionError::DeadlineExceeded => Self::new(FailureKind::Rejected, "context deadline exceeded"),
+            AdmissionError::MemoryPressure => {
+                Self::new(FailureKind::Busy, "the node is low on memory; try again later")
+            }
             AdmissionError::Busy => read_error(sqlite::Error::Busy),
         }
     }
@@ -321,23 +325,24 @@ impl fmt::Debug for ResponseBody {
 /// Encodes the results of a read into a buffer. The caller removes encoded bytes with [`Self::take`] and sends them to
 /// the client, after which the encoder can no longer change them.
 pub trait ResultEncoder: RowSink + Sized + 'static {
-    /// Returns the number of encoded bytes that have not yet been removed with [`Self::take`].
-    fn pending_bytes(&self) -> usize;
-    /// Returns an upper bound on the number of bytes that encoding `cells` as the next row would produce. Escaping and
-    /// indentation can make the encoded row many times larger than its values.
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize;
-    /// Reserves buffer capacity for `bytes` additional bytes, so that the buffer is not reallocated repeatedly while a
-    /// large row is encoded.
-    fn reserve(&mut self, bytes: usize);
-    /// Removes and returns the bytes that have been encoded so far.
-    fn take(&mut self) -> Vec<u8>;
+    /// Returns whether at least [`CHUNK_BYTES`] bytes of output are pending. While it does, the caller must call
+    /// [`Self::take`] before it passes anything else to the encoder. Returns false once the encoder has stopped a read.
+    fn has_full_chunk(&self) -> bool;
+    /// Like [`RowSink::row`], for a row whose values total `bytes` bytes, which is at least [`CHUNK_BYTES`].
+    ///
+    /// # Errors
+    ///
+    /// Fails without encoding anything if the row does not fit in memory.
+    fn large_row(&mut self, cells: &[CellRef<'_>], bytes: usize) -> Result<ControlFlow<()>, Exhausted>;
+    /// Removes and returns the next chunk of output.
+    fn take(&mut self) -> Bytes;
     /// Finishes the response and returns the remaining bytes.
     ///
     /// # Errors
     ///
     /// Returns [`EncodeError`] if a value could not be encoded. This is only possible before the first call to
     /// [`Self::take`], while nothing has been sent to the client.
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError>;
+    fn finish(self, end: ReadEnd) -> Result<Bytes, EncodeError>;
 }
 
 /// The error for a result that contains a value that the encoder cannot represent.
@@ -353,122 +358,62 @@ impl From<EncodeError> for Error {
 
 /// Encodes rows in the inter-node format. The receiving node converts them to the format that its client expects.
 impl ResultEncoder for RowEncoder {
-    fn pending_bytes(&self) -> usize {
-        self.bytes.len()
+    fn has_full_chunk(&self) -> bool {
+        self.bytes.len() >= CHUNK_BYTES
     }
 
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // The row itself and each of its cells add a 1-byte tag and a varint of up to 10 bytes.
-        total_value_bytes(cells) + 11 * (cells.len() + 1)
+    fn large_row(&mut self, cells: &[CellRef<'_>], bytes: usize) -> Result<ControlFlow<()>, Exhausted> {
+        // The row fills the chunk, so `take` counts it again right after this reservation ends.
+        let _memory = Share::Results.reserve(bytes)?;
+        Ok(self.row(cells))
     }
 
-    fn reserve(&mut self, bytes: usize) {
-        self.bytes.reserve(bytes);
+    fn take(&mut self) -> Bytes {
+        Share::Results.track(std::mem::take(&mut self.bytes))
     }
 
-    fn take(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.bytes)
-    }
-
-    fn finish(mut self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+    fn finish(mut self, end: ReadEnd) -> Result<Bytes, EncodeError> {
         self.encode_read_end(&end);
-        Ok(self.bytes)
+        Ok(self.take())
     }
 }
-
-/// A row counts toward the node's memory limit for reads only if its values total at least this many bytes.
-const METERED_ROW_BYTES_MIN: usize = 4096;
-
-/// Upper bound on an encoder's memory use, in bytes per byte of column metadata (names and types). The factor is high
-/// because encoders escape and copy these strings.
-pub const ENCODER_BYTES_PER_COLUMN_BYTE: usize = 20;
 
 fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
     cells.iter().map(CellRef::bytes).sum()
 }
 
-/// An encoder that reserves memory for column descriptions and large rows before it encodes them, so that they count
-/// toward the node's memory limit for reads. If a reservation fails, the statement fails and its remaining rows are
-/// dropped.
+/// Passes large rows to [`ResultEncoder::large_row`]. If a row does not fit in memory, its statement fails and the
+/// remaining rows of that statement are dropped.
 struct MeteredEncoder<E> {
     encoder: E,
-    columns_memory: MemoryReservation,
-    /// The memory reserved for a large row that is still in the encoder's buffer. [`ResultEncoder::take`] releases this
-    /// reservation, so its caller must reserve memory for the returned bytes with [`into_reserved_bytes`].
-    pending_memory: MemoryReservation,
-    /// The current statement's error, set when a memory reservation fails.
-    memory_error: Option<String>,
+    denial: Option<Exhausted>,
 }
 
-impl<E: ResultEncoder> MeteredEncoder<E> {
+impl<E> MeteredEncoder<E> {
     fn new(encoder: E) -> Self {
-        Self {
-            encoder,
-            columns_memory: MemoryReservation::default(),
-            pending_memory: MemoryReservation::default(),
-            memory_error: None,
-        }
+        Self { encoder, denial: None }
     }
 }
 
 impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.memory_error = self
-            .columns_memory
-            .try_set(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)
-            .err();
-        match self.memory_error {
-            None => self.encoder.columns(columns),
-            Some(_) => ControlFlow::Continue(()),
-        }
+        self.encoder.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if self.memory_error.is_some() {
-            return ControlFlow::Continue(());
+        match total_value_bytes(cells) {
+            _ if self.denial.is_some() => ControlFlow::Continue(()),
+            ..CHUNK_BYTES => self.encoder.row(cells),
+            bytes => self.encoder.large_row(cells, bytes).unwrap_or_else(|denial| {
+                self.denial = Some(denial);
+                ControlFlow::Continue(())
+            }),
         }
-        if total_value_bytes(cells) >= METERED_ROW_BYTES_MIN {
-            let bytes = self.encoder.row_bytes_max(cells);
-            if let Err(memory_error) = self.pending_memory.try_set(bytes) {
-                self.memory_error = Some(memory_error);
-                return ControlFlow::Continue(());
-            }
-            self.encoder.reserve(bytes);
-        }
-        self.encoder.row(cells)
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.encoder.end(
-            self.memory_error.take().map_or(end, |message| {
-                ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, message))
-            }),
-            elapsed,
-        )
-    }
-}
-
-impl<E: ResultEncoder> ResultEncoder for MeteredEncoder<E> {
-    fn pending_bytes(&self) -> usize {
-        self.encoder.pending_bytes()
-    }
-
-    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        self.encoder.row_bytes_max(cells)
-    }
-
-    fn reserve(&mut self, bytes: usize) {
-        self.encoder.reserve(bytes);
-    }
-
-    fn take(&mut self) -> Vec<u8> {
-        self.pending_memory.set(0);
-        self.encoder.take()
-    }
-
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
-        let error = end.error.or(self.memory_error);
-        self.encoder.finish(ReadEnd { error, ..end })
+        let failed = |denial: Exhausted| ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, denial.to_string()));
+        self.encoder.end(self.denial.take().map_or(end, failed), elapsed)
     }
 }
 
@@ -491,10 +436,7 @@ pub(crate) async fn render<E: ResultEncoder>(
     let mut renderer = RemoteRowRenderer {
         unread,
         rows,
-        sink: Some(ChunkingSink {
-            encoder: MeteredEncoder::new(encoder),
-            is_full: false,
-        }),
+        sink: Some(ChunkingSink(MeteredEncoder::new(encoder))),
         bytes: 0,
         bytes_max,
     };
@@ -532,6 +474,9 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
             return Ok(None);
         };
         let chunk = loop {
+            if sink.0.encoder.has_full_chunk() {
+                break self.sink.insert(sink).0.encoder.take();
+            }
             let mut rest = &self.unread[..];
             // Report an eighth of the real input size to `run_cpu_bound`, so that input chunks of normal size are
             // converted inline. The reported size exceeds `INLINE_BYTES_MAX` only for unusually large input, such as a
@@ -543,23 +488,22 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
                     self.unread = Bytes::new();
                     self.unread = self.receive_rows().await?;
                 }
-                ReplayProgress::Stopped if std::mem::take(&mut sink.is_full) => {
+                ReplayProgress::Stopped if sink.0.encoder.has_full_chunk() => {
                     // Keep only the rows that have not been converted yet. If there are none, this frees the underlying
                     // buffer.
                     self.unread = self.unread.slice_ref(rest);
-                    break self.sink.insert(sink).encoder.take();
                 }
                 // The encoder stopped the conversion, e.g. because it could not encode a value. `finish` returns the
                 // encoder's error.
-                ReplayProgress::Stopped => break sink.encoder.finish(ReadEnd::default())?,
-                ReplayProgress::Ended(end) => break sink.encoder.finish(end)?,
+                ReplayProgress::Stopped => break sink.0.encoder.finish(ReadEnd::default())?,
+                ReplayProgress::Ended(end) => break sink.0.encoder.finish(end)?,
             }
         };
         self.bytes += chunk.len() as u64;
         if self.bytes_max > 0 && self.bytes > self.bytes_max {
             return Err(result_too_large_error(self.bytes_max));
         }
-        Ok(Some(into_reserved_bytes(chunk)))
+        Ok(Some(chunk))
     }
 
     /// Waits for the next rows from the leader.
@@ -575,35 +519,21 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
 }
 
 /// A sink that pauses the decoding of the leader's rows (`replay_resumable`) whenever an output chunk is full.
-struct ChunkingSink<E> {
-    encoder: MeteredEncoder<E>,
-    /// Whether decoding last stopped because the output chunk was full, and not because the encoder stopped it.
-    is_full: bool,
-}
-
-impl<E: ResultEncoder> ChunkingSink<E> {
-    fn pause_if_full(&mut self) -> ControlFlow<()> {
-        self.is_full = self.encoder.pending_bytes() >= CHUNK_BYTES;
-        match self.is_full {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    }
-}
+struct ChunkingSink<E>(MeteredEncoder<E>);
 
 impl<E: ResultEncoder> RowSink for ChunkingSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.encoder.columns(columns)
+        self.0.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.encoder.row(cells)?;
-        self.pause_if_full()
+        self.0.row(cells)?;
+        stop_if_full(&self.0.encoder)
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.encoder.end(end, elapsed)?;
-        self.pause_if_full()
+        self.0.end(end, elapsed)?;
+        stop_if_full(&self.0.encoder)
     }
 }
 

@@ -22,8 +22,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::Stream;
-use sqlite::limits::{MemoryReservation, into_reserved_bytes};
-use sqlite::read::scheduler::{self, BackgroundWork, lower_thread_priority};
+use memory::Share;
+use sqlite::read::scheduler;
 use sqlite::{QueryCancelToken, QueryOptions, TemporaryFile, disk};
 use store::Node;
 use tokio::runtime::Handle;
@@ -34,7 +34,7 @@ use tracing::error;
 use crate::error::{Error, FailureKind};
 use crate::read::queries::{RunningQuery, log_slow_statements};
 use crate::read::{
-    self, BodyChunk, CHUNK_BYTES, CHUNKS_MAX, ConfirmedRead, ResponseBody, ResultEncoder, TruncatedBody, read_error,
+    self, BodyChunk, CHUNKS_MAX, ConfirmedRead, MeteredEncoder, ResponseBody, ResultEncoder, TruncatedBody, read_error,
     result_too_large_error, thread_exited_error,
 };
 use crate::{Backend, Service};
@@ -48,7 +48,7 @@ const STALL_TIMEOUT_DIVISOR_FOR_SPILL: u32 = 6;
 const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 
 /// A chunk of at least this many bytes counts as large. A read buffers only one large chunk at a time, because buffered
-/// chunks count toward the node's memory limit for reads.
+/// chunks count toward [`Share::Results`].
 const LARGE_CHUNK_BYTES_MIN: usize = 1 << 20;
 
 /// The error message for a client that has stopped reading its response.
@@ -71,7 +71,7 @@ pub(super) async fn run<E: ResultEncoder>(
     let permit = reads.admit(query.options.deadline).await?;
     let (tx, start) = oneshot::channel();
     let sink = ChunkSink {
-        encoder,
+        metered: MeteredEncoder::new(encoder),
         chunks: BodySender {
             runtime: Handle::current(),
             bytes_max: reads.result_bytes_max(query.caller),
@@ -86,8 +86,7 @@ pub(super) async fn run<E: ResultEncoder>(
     };
     let (service, node, cancel_token) = (service.clone(), backend.node.clone(), cancel.0.clone());
     let (options, index, client) = (query.options, query.index, query.caller.client);
-    tokio::task::spawn_blocking(move || {
-        lower_thread_priority(BackgroundWork::Query);
+    reads.limits.runner.spawn_low_priority(move || {
         let started_at = Instant::now();
         execute_read(&node, &registered.query, &options, sink, index, &cancel_token);
         if service.is_slow(started_at.elapsed()) {
@@ -96,7 +95,7 @@ pub(super) async fn run<E: ResultEncoder>(
         drop(permit);
     });
     match start.await {
-        Ok(ResponseStart::Complete(bytes)) => Ok(ResponseBody::Complete(into_reserved_bytes(bytes))),
+        Ok(ResponseStart::Complete(bytes)) => Ok(ResponseBody::Complete(bytes)),
         Ok(ResponseStart::Stream(chunks)) => Ok(ResponseBody::Stream(Box::pin(BodyReceiver {
             chunks,
             _cancel: cancel,
@@ -128,7 +127,7 @@ fn execute_read<E: ResultEncoder>(
             Some(error.to_string())
         }
     };
-    match sink.encoder.finish(ReadEnd { error, index }) {
+    match sink.metered.encoder.finish(ReadEnd { error, index }) {
         Ok(rest) => sink.chunks.send_last_chunk(rest),
         Err(encode_error) => sink.chunks.fail(encode_error.into()),
     }
@@ -136,7 +135,7 @@ fn execute_read<E: ResultEncoder>(
 
 /// A sink that encodes rows and sends each chunk to the client when the chunk is full.
 struct ChunkSink<E> {
-    encoder: E,
+    metered: MeteredEncoder<E>,
     chunks: BodySender,
     /// Whether the encoder has received any result. An error before the first result fails the whole request, whereas a
     /// later error is reported at the end of the response body.
@@ -145,34 +144,34 @@ struct ChunkSink<E> {
 
 impl<E: ResultEncoder> ChunkSink<E> {
     fn send_if_full(&mut self) -> ControlFlow<()> {
-        if self.encoder.pending_bytes() < CHUNK_BYTES {
-            return ControlFlow::Continue(());
+        while self.metered.encoder.has_full_chunk() {
+            self.chunks.push_chunk(self.metered.encoder.take())?;
         }
-        self.chunks.push_chunk(into_reserved_bytes(self.encoder.take()))
+        ControlFlow::Continue(())
     }
 }
 
 impl<E: ResultEncoder> RowSink for ChunkSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.has_begun = true;
-        self.encoder.columns(columns)
+        self.metered.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.encoder.row(cells)?;
+        self.metered.row(cells)?;
         self.send_if_full()
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.has_begun = true;
-        self.encoder.end(end, elapsed)?;
+        self.metered.end(end, elapsed)?;
         self.send_if_full()
     }
 }
 
 /// The first message from the reader thread, which determines whether the response is complete, streamed or failed.
 enum ResponseStart {
-    Complete(Vec<u8>),
+    Complete(Bytes),
     Stream(mpsc::Receiver<BodyChunk>),
     Failed(Error),
 }
@@ -251,13 +250,13 @@ impl BodySender {
     }
 
     /// Sends the last chunk, which may be the only one.
-    fn send_last_chunk(mut self, rest: Vec<u8>) {
+    fn send_last_chunk(mut self, rest: Bytes) {
         if self.add_bytes_or_fail(rest.len()) {
             return;
         }
         match mem::replace(&mut self.state, SenderState::Ended) {
             SenderState::NotStarted(start) => drop(start.send(ResponseStart::Complete(rest))),
-            SenderState::Streaming { last_permit, .. } => drop(last_permit.send(Ok(into_reserved_bytes(rest)))),
+            SenderState::Streaming { last_permit, .. } => drop(last_permit.send(Ok(rest))),
             SenderState::Spilling {
                 tx,
                 last_permit,
@@ -495,7 +494,7 @@ impl SpillFile {
     ///
     /// # Errors
     ///
-    /// Fails on an I/O error, or if the read memory budget is exhausted.
+    /// Fails on an I/O error, or if a chunk does not fit in memory.
     fn send(mut self, mut send: impl FnMut(Bytes) -> bool) -> io::Result<bool> {
         let end = self.file.stream_position()?;
         self.file.rewind()?;
@@ -503,12 +502,10 @@ impl SpillFile {
             let mut length = [0; 8];
             self.file.read_exact(&mut length)?;
             let length = usize::try_from(u64::from_le_bytes(length)).unwrap_or(usize::MAX);
-            let mut memory = MemoryReservation::default();
-            memory.try_set(length).map_err(io::Error::other)?;
+            let memory = Share::Results.reserve(length).map_err(io::Error::other)?;
             let mut chunk = vec![0; length];
             self.file.read_exact(&mut chunk)?;
-            drop(memory);
-            if !send(into_reserved_bytes(chunk)) {
+            if !send(memory.into_bytes(chunk)) {
                 return Ok(false);
             }
         }

@@ -20,10 +20,10 @@ use std::{ptr, slice};
 
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
+use crate::accounting;
 use crate::disk::{self, LocalFailure};
 use crate::error::{self, Error};
 use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
-use crate::limits;
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,6 +106,11 @@ pub(crate) fn retained_bytes(connection: &Connection) -> usize {
     schema_bytes(connection) + read_counter(connection, ffi::SQLITE_DBSTATUS_STMT_USED, 0)
 }
 
+/// Returns the memory used by the page cache.
+pub(crate) fn page_cache_bytes(connection: &Connection) -> usize {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_USED, 0)
+}
+
 /// Returns whether SQLite has written dirty pages to the WAL before a commit since [`reset_spill_count`].
 pub(crate) fn has_spilled(connection: &Connection) -> bool {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 0) > 0
@@ -131,17 +136,17 @@ fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_in
     usize::try_from(current).unwrap_or(usize::MAX / 4)
 }
 
-/// Maximum free memory that glibc's allocator may retain in each arena. Call [`release_free_memory`] after a request
-/// that has used more than this amount.
+/// Maximum free memory that glibc's allocator may retain in each arena. Blocks of at least this size are
+/// mapped individually, and are returned to the kernel as soon as they are freed.
 ///
 /// By default, glibc retains up to 64 MiB per arena and creates one arena per thread, up to eight per CPU. With those
 /// defaults, a node that had run large statements on several threads used 400 MB while idle.
-pub(crate) const ARENA_FREE_BYTES_MAX: c_int = 4 << 20;
+const ARENA_FREE_BYTES_MAX: c_int = 1 << 20;
 
 /// Releases the allocator's free pages to the kernel. Can take a few milliseconds.
 ///
 /// Source: `malloc_trim(3)`.
-pub(crate) fn release_free_memory() {
+pub fn release_free_memory() {
     // SAFETY: the call takes no pointers and locks each arena.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     unsafe {
@@ -164,7 +169,7 @@ struct AllocatorMethods {
     size: AllocationSizeFn,
 }
 
-/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits`]) and to record failed allocations. A failed
+/// Wraps SQLite's allocator to enforce memory limits ([`crate::accounting`]) and to record failed allocations. A failed
 /// allocation depends on the node, so it must be treated as a node failure and not as the statement's result (invariant
 /// D4).
 ///
@@ -217,7 +222,7 @@ unsafe extern "C" fn tracked_allocate(bytes: c_int) -> *mut c_void {
         return ptr::null_mut();
     };
     let length = bytes as usize;
-    if !limits::try_charge_memory(length) {
+    if !accounting::try_charge_memory(length) {
         return ptr::null_mut();
     }
     // SAFETY: the arguments are forwarded unchanged from SQLite.
@@ -233,13 +238,13 @@ unsafe extern "C" fn tracked_reallocate(old: *mut c_void, bytes: c_int) -> *mut 
         return ptr::null_mut();
     };
     let length = bytes as usize;
-    if !limits::try_charge_memory(length) {
+    if !accounting::try_charge_memory(length) {
         return ptr::null_mut();
     }
     // SAFETY: the arguments are forwarded unchanged from SQLite, and the size is read before `old` is reallocated.
     let (old_length, memory) = unsafe { ((original.size)(old) as usize, (original.reallocate)(old, bytes)) };
     if !memory.is_null() {
-        limits::record_free(old_length);
+        accounting::record_free(old_length);
     }
     record_allocation(memory, length);
     memory
@@ -251,7 +256,7 @@ unsafe extern "C" fn tracked_free(memory: *mut c_void) {
     };
     // SAFETY: the argument is forwarded unchanged from SQLite, which never passes null.
     unsafe {
-        limits::record_free((original.size)(memory) as usize);
+        accounting::record_free((original.size)(memory) as usize);
         (original.free)(memory);
     }
 }
@@ -262,7 +267,7 @@ fn record_allocation(memory: *mut c_void, bytes: usize) {
     if !memory.is_null() {
         return;
     }
-    limits::record_free(bytes);
+    accounting::record_free(bytes);
     if bytes > 0 {
         disk::record_failure(LocalFailure {
             operation: "allocate",

@@ -21,11 +21,13 @@ use std::slice;
 use std::sync::Arc;
 
 use command::rows::{CellRef, Columns};
+use memory::{Reservation, Share};
 use rusqlite::{Connection, ffi};
 
+use crate::accounting::{self, MemoryScope};
+use crate::complexity;
 use crate::error;
 use crate::ffi::connection;
-use crate::limits::{self, MemoryReservation, MemoryScope};
 use crate::lru_cache::LruCache;
 
 pub use command::error::SqlError;
@@ -41,8 +43,8 @@ const CACHED_SQL_BYTES_MAX: usize = 16 * 1024;
 /// Maximum memory for a cached statement. Short SQL can compile to a large program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
-/// Bytes that each connection may use for its parsed schema and prepared statements without counting against the memory
-/// limits. Only usage beyond this allowance is counted.
+/// Bytes that an ordinary connection uses at most for its parsed schema and prepared statements. Only usage beyond this
+/// allowance reduces the memory limit of a write, or gets a connection closed.
 const MEMORY_ALLOWANCE_BYTES: usize = 1 << 20;
 
 /// A connection's memory usage is measured again once it may have changed by more than this many bytes.
@@ -58,9 +60,8 @@ pub struct CachedConnection {
     connection: Connection,
     /// The last measured memory usage of the schema and statements, minus [`MEMORY_ALLOWANCE_BYTES`].
     retained: Cell<usize>,
-    /// The reservation that covers `retained`, taken from the memory that the node sets aside for reads. Always empty
-    /// on the writer's connection.
-    reservation: RefCell<MemoryReservation>,
+    /// Covers the schema, the statements and the page cache, as last measured.
+    reservation: RefCell<Reservation>,
     /// Upper estimate of how much the memory usage has changed since the last measurement.
     unmeasured_bytes: Cell<u64>,
 }
@@ -113,17 +114,15 @@ impl CachedConnection {
             control_statements: RefCell::default(),
             connection,
             retained: Cell::new(0),
-            reservation: RefCell::default(),
+            reservation: RefCell::new(Reservation::new(Share::Caches)),
             unmeasured_bytes: Cell::new(u64::MAX),
         }
     }
 
-    /// Reserves memory for the schema and cached statements, which outlive a query. The reservation is taken from the
-    /// memory that the node sets aside for reads, and lasts until the connection is closed. Call this method just
-    /// before `memory_scope` ends.
+    /// Counts the memory that outlives a query toward [`Share::Caches`]. Call this just before `memory_scope` ends.
     pub(crate) fn reserve_retained_memory(&self, memory_scope: &MemoryScope) {
         self.add_unmeasured_bytes(memory_scope.used().unsigned_abs());
-        self.reservation.borrow_mut().set(self.retained_bytes());
+        self.retained_bytes();
     }
 
     /// Runs `write` with a memory limit. The limit is `bytes_max`, reduced by the memory that the schema and cached
@@ -148,14 +147,20 @@ impl CachedConnection {
             self.unmeasured_bytes.set(0);
             let bytes = connection::retained_bytes(&self.connection);
             self.retained.set(bytes.saturating_sub(MEMORY_ALLOWANCE_BYTES));
+            let cache_bytes = connection::page_cache_bytes(&self.connection);
+            self.reservation.borrow_mut().resize(bytes + cache_bytes);
         }
         self.retained.get()
     }
 
-    /// Returns whether the connection should be closed instead of returned to its pool. This is the case if the
-    /// connection has reserved memory and the node is short of memory for reads.
+    /// Returns whether the schema and statements exceed [`MEMORY_ALLOWANCE_BYTES`].
+    pub(crate) fn is_large(&self) -> bool {
+        self.retained.get() > 0
+    }
+
+    /// Returns whether the connection should be closed instead of returned to its pool, to free memory.
     pub(crate) fn should_close(&self) -> bool {
-        !self.reservation.borrow().is_empty() && limits::is_read_memory_scarce()
+        self.is_large() && (accounting::are_caches_full() || memory::is_under_pressure())
     }
 
     /// Returns the underlying connection.
@@ -231,7 +236,7 @@ impl CachedConnection {
         let Ok(length) = c_int::try_from(sql.len()) else {
             return Err(SqlError::with_code(ffi::SQLITE_TOOBIG, "string or blob too big"));
         };
-        limits::check_statement_size(sql).map_err(SqlError::new)?;
+        complexity::check_statement_size(sql).map_err(SqlError::new)?;
         let flags = if persistent { ffi::SQLITE_PREPARE_PERSISTENT } else { 0 };
         let text = sql.as_ptr().cast::<c_char>();
         let mut statement = ptr::null_mut();

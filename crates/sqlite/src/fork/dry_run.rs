@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering;
 
 use command::request::{WriteReply, WriteRequest};
 
+use crate::accounting::MemoryScope;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
-use crate::limits::MemoryScope;
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;

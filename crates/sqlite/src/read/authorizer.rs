@@ -18,10 +18,10 @@ use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
 
+use crate::allowlist::{self, AllowedOn};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::identifier;
-use crate::limits::{self, AllowedOn};
 use crate::opened_tables::TableNames;
 
 #[cfg(test)]
@@ -284,7 +284,7 @@ impl ReadAuthorizer {
             tables: OnceLock::new(),
             table_names: Mutex::default(),
         });
-        limits::remove_forbidden_modules(connection, AllowedOn::Readers);
+        allowlist::remove_forbidden_modules(connection, AllowedOn::Readers);
         let shared = Arc::clone(&authorizer);
         connection
             .authorizer(Some(move |context: AuthContext<'_>| shared.authorize(&context.action)))
@@ -454,7 +454,7 @@ impl AuthorizerState {
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            AuthAction::Read { table_name, .. } if limits::table_allowed_on(table_name) == AllowedOn::Neither => {
+            AuthAction::Read { table_name, .. } if allowlist::table_allowed_on(table_name) == AllowedOn::Neither => {
                 return self.deny(DenyReason::Table((*table_name).to_owned()));
             }
             AuthAction::Read { table_name, .. } if identifier::is_application_table(table_name) => {
@@ -464,7 +464,7 @@ impl AuthorizerState {
                 }
             }
             AuthAction::Function { function_name }
-                if limits::function_allowed_on(function_name) == AllowedOn::Neither =>
+                if allowlist::function_allowed_on(function_name) == AllowedOn::Neither =>
             {
                 return Authorization::Deny;
             }

@@ -24,8 +24,9 @@ use std::time::Duration;
 use command::request;
 use command::rows::RowSink;
 
+use crate::accounting::MemoryScope;
+use crate::allowlist;
 use crate::error::Error;
-use crate::limits::{self, MemoryScope};
 use crate::read::monitor::{QueryLimits, STEPS_PER_PROGRESS_CALL, StepQuantum};
 use crate::read::profiles::{CostProfile, StatementProfiles};
 use crate::read::reader::{QueryOptions, Reader, ReadyStatement};
@@ -210,7 +211,7 @@ fn is_step_bounded(opcode: &str, operand: &str) -> bool {
     ];
     if function_opcodes.contains(&opcode) {
         let name = operand.split_once('(').map_or(operand, |(name, _)| name);
-        return limits::is_linear_function(name);
+        return allowlist::is_linear_function(name);
     }
     let is_virtual = opcode.starts_with('V') && opcode != "Variable";
     !is_virtual && !UNBOUNDED_OPCODES.contains(&opcode)

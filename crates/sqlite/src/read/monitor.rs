@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
+use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::read::scheduler;
@@ -96,8 +97,9 @@ impl QueryMonitor {
             clock,
         });
         let shared = Arc::clone(&monitor);
+        let should_interrupt = move || shared.on_progress().is_some() || accounting::is_read_canceled();
         connection
-            .progress_handler(STEPS_PER_PROGRESS_CALL, Some(move || shared.on_progress().is_some()))
+            .progress_handler(STEPS_PER_PROGRESS_CALL, Some(should_interrupt))
             .map_err(Error::sqlite("install the progress handler"))?;
         Ok(monitor)
     }

@@ -22,10 +22,10 @@ use command::request;
 use command::rows::RowSink;
 use parking_lot::{Condvar, Mutex, RwLock};
 
+use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::generations::Generation;
-use crate::limits::{self, MemoryScope};
 use crate::open::{self, DatabaseOptions};
 use crate::read::inline::InlineOutcome;
 use crate::read::profiles::StatementProfiles;
@@ -133,7 +133,13 @@ impl ReaderPool {
         if let Some(reader) = pool.take_idle(wait.min(self.options.wait_max))? {
             return Ok(ReaderLease::new(reader, pool));
         }
+        // With a very large schema, the copies of the schema limit the number of readers.
+        let is_full = accounting::are_caches_full() && pool.state.lock().open > 1;
         match self.open_reader(&pool) {
+            Ok(reader) if is_full && reader.cached_connection.is_large() => {
+                pool.release_slot();
+                Err(Error::Busy)
+            }
             Ok(reader) => Ok(ReaderLease::new(reader, pool)),
             Err(error) => {
                 pool.release_slot();
@@ -158,7 +164,7 @@ impl ReaderPool {
             return false;
         }
         let idle = pool.state.lock().idle_inline.pop();
-        if idle.is_none() && limits::is_read_memory_scarce() {
+        if idle.is_none() && accounting::are_caches_full() {
             return false;
         }
         // Opening a reader here is rare, because readers for inline queries stay open. The pool ends up with as many of
@@ -251,7 +257,7 @@ impl ReaderPool {
         let memory_scope = MemoryScope::for_read();
         let reader = open::open_reader(&pool.generation.database(), &self.database)
             .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max))
-            .map_err(limits::busy_if_out_of_memory)?;
+            .map_err(accounting::busy_if_out_of_memory)?;
         reader.cached_connection.reserve_retained_memory(&memory_scope);
         Ok(reader.with_shared_state(Arc::clone(&pool.statement_profiles), Arc::clone(&self.scheduler)))
     }
@@ -300,8 +306,7 @@ impl GenerationPool {
 
     fn check_in(&self, reader: Reader) {
         let mut state = self.state.lock();
-        // If the node is short of memory for reads and this connection has a memory reservation, keep the reader only
-        // if no other reader is idle.
+        // Keep one idle reader even if memory is short, so that not every query has to parse a large schema.
         let idle_max = if reader.cached_connection.should_close() {
             1
         } else {

@@ -34,13 +34,13 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
 use sql::Setting;
 
+use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
-use crate::limits::{self, MemoryScope};
 use crate::open::READER_BUSY_TIMEOUT;
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
@@ -236,7 +236,7 @@ impl Reader {
         let described = (self.begin_read())
             .and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
         let described = described.map_err(|error| {
-            limits::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
+            accounting::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
         });
         self.cached_connection.reserve_retained_memory(&memory_scope);
         described
@@ -356,7 +356,7 @@ impl Reader {
             }
             Err(StopReason::Statement(error)) => {
                 // Running out of memory or disk space fails only this query. It does not mean that the node is faulty.
-                if let Some(message) = limits::take_memory_error().or_else(|| out_of_resources_message(&error)) {
+                if let Some(message) = accounting::take_memory_error().or_else(|| out_of_resources_message(&error)) {
                     return Ok(sink.end(ResultEnd::Failed(SqlError::with_code(error.code, message)), elapsed));
                 }
                 let flow = sink.end(ResultEnd::Failed(self.client_error(&error)?), elapsed);

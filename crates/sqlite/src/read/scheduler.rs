@@ -288,8 +288,8 @@ thread_local! {
     static IS_PRIORITY_LOWERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Permanently lowers the calling thread's priority to the level for `work`. Raising the priority again would require
-/// privileges. Only the first call on each thread has an effect.
+/// Permanently lowers the priority of the calling thread, which must not belong to a shared pool. Raising it again would
+/// require privileges. Only the first call on each thread has an effect.
 ///
 /// This gives precedence to the threads that serve requests and apply log entries. When the CPUs are busy, long-running
 /// work would otherwise delay each request by an OS time slice. Such a slice lasts several milliseconds, whereas a
@@ -303,6 +303,11 @@ pub fn lower_thread_priority(work: BackgroundWork) {
     {
         tracing::warn!(%error, "could not lower thread priority");
     }
+}
+
+/// Returns whether [`lower_thread_priority`] has been called on this thread.
+pub fn is_priority_lowered() -> bool {
+    IS_PRIORITY_LOWERED.get()
 }
 
 fn set_priority(work: BackgroundWork) -> io::Result<()> {

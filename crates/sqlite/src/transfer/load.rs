@@ -26,13 +26,14 @@ use std::path::{Path, PathBuf};
 use rusqlite::types::Value;
 use rusqlite::{Connection, ErrorCode};
 
+use crate::accounting;
+use crate::complexity;
 use crate::content_hash;
 use crate::disk::{self, IncrementalSync};
 use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::generations::PendingGeneration;
 use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
-use crate::limits;
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
 use crate::transfer::stream::{FORMAT_VERSIONS_OFFSET, JournalMode};
@@ -191,7 +192,7 @@ pub fn validate(
             "a foreign key of table {table} refers to sqlite_quorlite"
         )));
     }
-    if let Some(view) = limits::find_too_deep_view(&connection).map_err(classify_error)? {
+    if let Some(view) = complexity::find_too_deep_view(&connection).map_err(classify_error)? {
         return Err(Error::InvalidDatabase(format!("view {view} is nested too deeply")));
     }
     // Reject a table that contains the maximum rowid. SQLite picks new rowids at random for such a table, which would
@@ -214,15 +215,13 @@ pub fn validate(
 /// Opens a file to be loaded, and rejects it if its schema is too large. SQLite parses the whole schema when it opens a
 /// file.
 fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
-    let memory_scope = limits::MemoryScope::for_read();
-    let connection = open::open_private(path, options).map_err(|error| match limits::take_memory_error() {
-        Some(_) => Error::InvalidDatabase(
-            "the file's schema needs more memory than this node has available for reads".to_owned(),
-        ),
+    let memory_scope = accounting::MemoryScope::for_read();
+    let connection = open::open_private(path, options).map_err(|error| match accounting::take_memory_error() {
+        Some(_) => Error::InvalidDatabase("the file's schema needs more memory than this node has left".to_owned()),
         None => classify_if_sqlite(error),
     })?;
     drop(memory_scope);
-    let size = limits::check_schema_size(&connection).map_err(classify_error)?;
+    let size = complexity::check_schema_size(&connection).map_err(classify_error)?;
     size.map_err(|message| Error::InvalidDatabase(message.to_owned()))?;
     Ok(connection)
 }

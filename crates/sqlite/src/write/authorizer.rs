@@ -14,8 +14,8 @@ use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
 use sql::Setting;
 
+use crate::allowlist::{self, AllowedOn};
 use crate::identifier;
-use crate::limits::{self, AllowedOn};
 use crate::opened_tables::OpenedTables;
 use crate::system_tables;
 use crate::write::context::{StatementFlags, WriterContext};
@@ -151,7 +151,7 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
         {
             return Err(TEMP_UNSUPPORTED_MESSAGE);
         }
-        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
+        AuthAction::CreateVtable { module_name, .. } if allowlist::table_allowed_on(module_name) != AllowedOn::Both => {
             return Err(UNSUPPORTED_MODULE_MESSAGE);
         }
         AuthAction::CreateTable { .. } | AuthAction::CreateTempTable { .. } => {
@@ -328,7 +328,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
             return Err(reason);
         }
     }
-    if !identifier::is_system_table(table) && limits::table_allowed_on(table) != AllowedOn::Both {
+    if !identifier::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
         return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
@@ -345,7 +345,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
 }
 
 fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
-    if limits::function_allowed_on(name) != AllowedOn::Both {
+    if allowlist::function_allowed_on(name) != AllowedOn::Both {
         return Authorization::Deny;
     }
     if name.eq_ignore_ascii_case("bm25") {

@@ -16,13 +16,15 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
 use sql::Setting;
 
+use crate::accounting;
+use crate::complexity;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::identifier;
 use crate::integrity::{self, CheckDepth};
-use crate::limits;
-use crate::open::{self, SQLITE_LENGTH_MAX};
+use crate::limits::SQLITE_LENGTH_MAX;
+use crate::open;
 use crate::opened_tables::TableNames;
 use crate::system_tables;
 use crate::write::authorizer;
@@ -466,14 +468,14 @@ impl<'a> Engine<'a> {
         }
         self.with_internal("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
-            if let Err(message) = limits::check_schema_size(connection).map_err(to_sql_error)? {
+            if let Err(message) = complexity::check_schema_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
-            if !limits::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
+            if !accounting::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
                 return Err(SqlError::with_code(rusqlite::ffi::SQLITE_NOMEM, "out of memory"));
             }
             let view = match flags.has(StatementFlags::CREATE_VIEW) {
-                true => limits::find_too_deep_view(connection).map_err(to_sql_error)?,
+                true => complexity::find_too_deep_view(connection).map_err(to_sql_error)?,
                 false => None,
             };
             let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");

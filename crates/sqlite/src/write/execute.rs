@@ -38,7 +38,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
-use crate::open::SqlLimits;
+use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, CollectedRows, truncate_error_for_reply};
 use crate::write::context::{EnabledSettings, StatementFlags};

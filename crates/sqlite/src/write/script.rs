@@ -22,7 +22,7 @@ use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus};
-use crate::open::{SQLITE_LENGTH_MAX, SqlLimits};
+use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};

@@ -40,7 +40,7 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
-use crate::open::SqlLimits;
+use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;

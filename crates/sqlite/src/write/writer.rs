@@ -29,6 +29,7 @@ use command::{Position, entry, fault};
 use rusqlite::Connection;
 use sql::Setting;
 
+use crate::allowlist::{self, AllowedOn};
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
@@ -37,8 +38,8 @@ use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error
 use crate::ffi::{functions, hooks, savepoints, vfs};
 use crate::integrity::{self, CheckDepth};
 use crate::interrupt::{Interrupt, STEPS_PER_POLL};
-use crate::limits::{self, AllowedOn};
-use crate::open::{self, DatabaseOptions, SqlLimits};
+use crate::limits::SqlLimits;
+use crate::open::{self, DatabaseOptions};
 use crate::row_changes::EncodedGroup;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy};
@@ -692,7 +693,7 @@ pub(crate) fn install_callbacks(
     functions::install_functions(connection, &context.callbacks)?;
     hooks::install_hooks(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
-    limits::remove_forbidden_modules(connection, AllowedOn::Both);
+    allowlist::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering;
 use command::entry::{Command, CommandAction, LoadFormat};
 use command::request::WriteReply;
 use command::{Position, fault};
+use memory::Share;
 use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
@@ -105,7 +106,9 @@ impl Applier {
         }
         let own_limit = self.options.limits.entry_memory_max;
         let writer = &mut self.database_mut().writer;
-        writer.set_memory_limit(memory_bytes_max.min(own_limit));
+        // Only a write that can still be discarded is limited to its share. A committed entry may take more.
+        let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
+        writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&entry);
         self.record_apply_time(started_at);

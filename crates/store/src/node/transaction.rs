@@ -27,9 +27,9 @@ use command::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
     StatementResult, WriteReply,
 };
+use memory::{Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use sqlite::limits::MemoryReservation;
 use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, SqlError, result_bytes};
 use tokio::time::Instant;
 
@@ -41,9 +41,6 @@ use crate::node::write_lock::{RunningRequest, WriteLockGuard};
 use crate::node::write_queue::{Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::COMMAND_BYTES_MAX;
-
-/// Estimated memory that each statement uses in addition to its encoded size.
-const STATEMENT_OVERHEAD_BYTES: usize = 200;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -114,9 +111,10 @@ enum Phase {
 struct TransactionState {
     fork: Fork,
     entry: entry::TransactionCommit,
-    /// Encoded size of the statements.
-    bytes: usize,
-    memory: MemoryReservation,
+    /// Covers the statements in `entry`.
+    memory: Reservation,
+    /// A read-only transaction is never replayed, so `entry` does not keep its statements.
+    is_read_only: bool,
     has_written: bool,
     /// Whether a statement caused a rollback.
     has_rolled_back: bool,
@@ -437,8 +435,8 @@ impl InteractiveTransaction {
         Ok(Box::new(TransactionState {
             fork,
             entry,
-            bytes: 0,
-            memory: MemoryReservation::default(),
+            memory: Reservation::new(Share::Transactions),
+            is_read_only: options.is_read_only,
             has_written: false,
             has_rolled_back: false,
         }))
@@ -515,9 +513,7 @@ impl InteractiveTransaction {
                         self.phase = Phase::Open(state);
                         return Ok(CommitOutcome::ForeignKeyViolation(violation));
                     }
-                    // In a read-only transaction, a rejected write still sets `has_written`. Such a transaction must
-                    // not reach the log, because the replicas would execute the write.
-                    if !state.has_written || self.mode == TransactionMode::Read {
+                    if !state.has_written {
                         self.end_with_reason(ALREADY_ENDED_REASON);
                         return Ok(CommitOutcome::Committed(state.fork.base_index()));
                     }
@@ -595,11 +591,13 @@ impl TransactionState {
             seed: environment.random.next(),
             ..TransactionStatement::default()
         });
-        let (mut memory, mut bytes) = (MemoryReservation::default(), 0);
+        let mut memory = Reservation::new(Share::Results);
         let results = stamped.map(|statement| {
             let result = self.run_statement(statement)?;
-            bytes += result_bytes(&result);
-            memory.try_set(bytes).map(|()| result)
+            memory
+                .try_grow(result_bytes(&result))
+                .map_err(|denied| denied.to_string())?;
+            Ok(result)
         });
         results.collect()
     }
@@ -611,14 +609,15 @@ impl TransactionState {
         statements: Vec<TransactionStatement>,
         sent_count: usize,
     ) -> Result<Option<Vec<StatementResult>>, String> {
-        let (mut results, mut memory, mut bytes) = (Vec::new(), MemoryReservation::default(), 0);
+        let (mut results, mut memory) = (Vec::new(), Reservation::new(Share::Results));
         for (position, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
             let result = self.run_statement(statement)?;
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
             if position >= sent_count {
-                bytes += result_bytes(&result);
-                memory.try_set(bytes)?;
+                memory
+                    .try_grow(result_bytes(&result))
+                    .map_err(|denied| denied.to_string())?;
                 results.push(result);
             } else if !is_equal || self.has_rolled_back {
                 return Ok(None);
@@ -636,18 +635,20 @@ impl TransactionState {
         let sql = statement.statement.get_or_insert_default();
         let executed = self.fork.run(sql, kind, clock_us, seed);
         let output = executed.map_err(|error| error.to_string())?;
+        self.has_rolled_back = output.ended_transaction;
+        if self.is_read_only {
+            return Ok(output.result);
+        }
         statement.digest = output.digest.to_vec().into();
         statement.can_skip = output.can_skip;
-        self.bytes += statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
-        if self.bytes > COMMAND_BYTES_MAX {
+        let bytes = statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
+        if self.memory.bytes() + bytes > COMMAND_BYTES_MAX {
             return Err(TOO_LARGE_REASON.to_owned());
         }
-        self.memory
-            .try_set(self.bytes + self.entry.statements.len() * STATEMENT_OVERHEAD_BYTES)?;
+        self.memory.try_grow(bytes).map_err(|denied| denied.to_string())?;
         self.entry.requires_unchanged_base |= output.requires_unchanged;
         self.entry.statements.push(statement);
         self.has_written |= output.has_written;
-        self.has_rolled_back = output.ended_transaction;
         Ok(output.result)
     }
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 use command::{Position, fault};
 use futures_util::{Stream, StreamExt, stream};
 use log::{Log, LogRecord};
+use memory::{Reservation, Share};
 use net::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -40,8 +41,8 @@ const APPEND_BYTES_MAX: usize = 512 * 1024;
 /// to apply them.
 const STREAM_BATCH_ENTRIES: u64 = 128;
 
-/// Maximum size of the entry cache. It holds about one second of writes at full load, and is small compared with
-/// SQLite's page cache.
+/// Maximum size of the entry cache. It holds about one second of writes at full load. On a small node, the cache is
+/// limited to a quarter of [`Share::Caches`].
 const CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Maximum number of cached entries, enough for a follower that lags by one or two fsyncs.
@@ -407,10 +408,21 @@ pub(crate) struct EntryCache {
     state: Mutex<CacheState>,
 }
 
-#[derive(Default)]
 struct CacheState {
     entries: VecDeque<RaftEntry>,
     bytes: usize,
+    /// Follows `bytes` after each append.
+    memory: Reservation,
+}
+
+impl Default for CacheState {
+    fn default() -> Self {
+        Self {
+            entries: VecDeque::new(),
+            bytes: 0,
+            memory: Reservation::new(Share::Caches),
+        }
+    }
 }
 
 impl EntryCache {
@@ -429,11 +441,14 @@ impl EntryCache {
             state.bytes += estimate_memory_bytes(&entry);
             state.entries.push_back(entry);
         }
-        while state.entries.len() > CACHE_ENTRIES_MAX || (state.bytes > CACHE_BYTES_MAX && state.entries.len() > 1) {
+        let bytes_max = CACHE_BYTES_MAX.min(Share::Caches.limit() / 4);
+        while state.entries.len() > CACHE_ENTRIES_MAX || (state.bytes > bytes_max && state.entries.len() > 1) {
             if let Some(entry) = state.entries.pop_front() {
                 state.bytes -= estimate_memory_bytes(&entry);
             }
         }
+        let bytes = state.bytes;
+        state.memory.resize(bytes);
     }
 
     /// Removes the entries after `index`, or all entries if `index` is `None`.

@@ -1,9 +1,7 @@
-//! The [`Proposal`] that passes through Raft, the memory limit for pending proposals ([`ProposalBudget`]), and
-//! openraft's type configuration ([`TypeConfig`]).
+//! The [`Proposal`] that passes through Raft, and openraft's type configuration ([`TypeConfig`]).
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,28 +12,15 @@ use openraft::OptionalSend;
 use openraft::impls::leader_id_std;
 use openraft::storage::ApplyResponder;
 use prost::Message;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use crate::error::Error;
 use crate::raft::codec;
 use crate::raft::runtime::BatchingRuntime;
 
 pub(crate) use openraft::EntryPayload;
 
-#[cfg(test)]
-mod tests;
-
 /// Maximum [`Proposal::size`]. A limit is needed because an entry is always read, sent and applied as a whole.
 pub(crate) const COMMAND_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// Maximum total size of all pending proposals. Further writes are rejected immediately instead of being queued. One
-/// request of the maximum size leaves about half of this budget for other writes.
-const PROPOSALS_BYTES_MAX: usize = 2 * COMMAND_BYTES_MAX;
-
-/// Fixed cost that is charged for each proposal in addition to its size. This limits the number of small pending
-/// proposals to what the node can apply in about 200 ms at full throughput.
-const PROPOSAL_OVERHEAD_BYTES: usize = 8 * 1024;
 
 /// A command and its encoding. The code that logs, replicates and applies the command shares both forms, which avoids
 /// repeated encoding and decoding.
@@ -115,56 +100,6 @@ impl fmt::Debug for Proposal {
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
-    }
-}
-
-/// Limits the total size and number of the requests in the write queue (invariant D12).
-#[derive(Debug)]
-pub(crate) struct ProposalBudget {
-    free: Arc<Semaphore>,
-    acquired_count: AtomicU64,
-}
-
-/// A share of the [`ProposalBudget`], released on drop.
-#[derive(Debug)]
-pub(crate) struct ProposalPermit {
-    _permit: OwnedSemaphorePermit,
-}
-
-impl ProposalBudget {
-    pub(crate) fn new() -> Self {
-        Self {
-            free: Arc::new(Semaphore::new(PROPOSALS_BYTES_MAX)),
-            acquired_count: AtomicU64::new(0),
-        }
-    }
-
-    /// Acquires a permit for a proposal that is `bytes` bytes long, without waiting.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::TooLarge`] if the proposal exceeds [`COMMAND_BYTES_MAX`], or [`Error::Overloaded`] if too
-    /// little of the budget is currently free.
-    pub(crate) fn try_acquire(&self, bytes: usize) -> Result<ProposalPermit, Error> {
-        if bytes > COMMAND_BYTES_MAX {
-            return Err(Error::TooLarge {
-                bytes,
-                limit: COMMAND_BYTES_MAX,
-            });
-        }
-        let cost = u32::try_from(bytes + PROPOSAL_OVERHEAD_BYTES).unwrap_or(u32::MAX);
-        let acquired = self.free.clone().try_acquire_many_owned(cost);
-        let permit = acquired
-            .map(|acquired| ProposalPermit { _permit: acquired })
-            .map_err(|_| Error::Overloaded("too many writes in progress; try again later"))?;
-        self.acquired_count.fetch_add(1, Ordering::Relaxed);
-        Ok(permit)
-    }
-
-    /// Returns the total number of permits granted by [`Self::try_acquire`]. A caller can compare two readings to find
-    /// out whether other clients are also writing.
-    pub(crate) fn acquired_count(&self) -> u64 {
-        self.acquired_count.load(Ordering::Relaxed)
     }
 }
 

@@ -2,7 +2,6 @@
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use command::entry::SettingsChange;
-use sqlite::limits::MemoryReservation;
 use store::Node;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 
@@ -12,10 +11,7 @@ use crate::support::{Cluster, TIMEOUT, execute_ok, reopen, wait_for};
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
     let (mut indexes, mut gaps) = (Vec::new(), Vec::new());
-    while let Some(retained) = reader
-        .read_next(&WithoutValues, &mut MemoryReservation::default())
-        .expect("readable")
-    {
+    while let Some(retained) = reader.read_next(&WithoutValues).expect("readable") {
         match retained {
             ChangeItem::Group(group) => indexes.push(group.index),
             ChangeItem::Gap { from, to } => gaps.push((from, to)),

@@ -7,8 +7,9 @@ use CellRef::{Blob, Integer, Null, Real, Text};
 use command::error::SqlError;
 use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
 use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use service::ResultEncoder;
 
-use super::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
+use super::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
 
 const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     pretty: false,
@@ -45,7 +46,7 @@ fn write_result(sink: &mut impl RowSink, named: &[(&str, &str)], rows: &[&[CellR
 }
 
 fn finish_to_string(results: ResultsWriter, tail: &ResponseTail) -> String {
-    String::from_utf8(results.finish(tail).unwrap()).unwrap()
+    String::from_utf8(results.finish(tail).unwrap().to_vec()).unwrap()
 }
 
 fn encode_result(style: ResponseStyle, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) -> String {
@@ -320,11 +321,13 @@ fn make_write_result(last_insert_id: i64, rows_affected: i64) -> StatementResult
 
 fn encode_reply(style: ResponseStyle, outcomes: Vec<StatementResult>, tail: &ResponseTail) -> String {
     let mut results = ResultsWriter::new(style, ElementShape::Mixed);
-    results.write_reply(&WriteReply {
-        outcomes,
-        error: None,
-        index: 0,
-    });
+    results
+        .write_reply(&WriteReply {
+            outcomes,
+            error: None,
+            index: 0,
+        })
+        .unwrap();
     finish_to_string(results, tail)
 }
 
@@ -490,13 +493,13 @@ impl RowSink for EagerSink {
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         self.results.row(cells)?;
-        self.chunks.push(self.results.take_output());
+        self.chunks.push(self.results.take_output().to_vec());
         ControlFlow::Continue(())
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.results.end(end, elapsed)?;
-        self.chunks.push(self.results.take_output());
+        self.chunks.push(self.results.take_output().to_vec());
         ControlFlow::Continue(())
     }
 }
@@ -559,4 +562,33 @@ fn infinity_after_rows_are_sent_closes_the_element() {
         concatenate_chunks(results),
         r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"json: unsupported value: +Inf"}]}"#
     );
+}
+
+#[test]
+fn large_row_is_rendered_in_small_chunks_with_the_same_bytes() {
+    // The length of the pattern is odd, so the parts of a value end at every position within its characters.
+    let value = ["a<é€😀\u{2028}".as_bytes(), b"\xe2\x80\xff"].concat().repeat(4000);
+    let named = [("t", "text"), ("n", ""), ("b", "blob"), ("u", ""), ("e", "blob")];
+    let row = [Text(&value), Integer(7), Blob(&value), Blob(&value), Blob(b"")];
+    let pretty_arrays = ResponseStyle {
+        pretty: true,
+        blob_array: true,
+        ..ASSOCIATIVE_STYLE
+    };
+    for style in [PLAIN_STYLE, pretty_arrays] {
+        let mut encoder = JsonRowEncoder::new(style, ElementShape::Query, std::time::Instant::now());
+        let mut rendered = Vec::new();
+        assert!(encoder.columns(&make_columns(&named)).is_continue());
+        for _ in 0..2 {
+            assert!(encoder.large_row(&row, 3 * value.len()).unwrap().is_continue());
+            while encoder.has_full_chunk() {
+                let chunk = encoder.take();
+                assert!(chunk.len() < 256 * 1024);
+                rendered.extend(chunk);
+            }
+        }
+        assert!(encoder.end(ResultEnd::Complete, Duration::ZERO).is_continue());
+        rendered.extend(encoder.finish(command::rows::ReadEnd::default()).unwrap());
+        assert!(rendered == encode_result(style, &named, &[&row, &row]).as_bytes());
+    }
 }

@@ -6,7 +6,8 @@ use command::request::{OutcomeKind, RequestKind, Statement, WriteReply, WriteReq
 use rusqlite::Connection;
 
 use super::ScriptOutcome;
-use crate::open::{self, DatabaseOptions, SqlLimits};
+use crate::limits::SqlLimits;
+use crate::open::{self, DatabaseOptions};
 use crate::system_tables::ReplicaState;
 use crate::write::execute::{self, AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;

@@ -6,7 +6,8 @@ use command::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, Wr
 
 use super::DatabaseWriter;
 use crate::error::Error;
-use crate::open::{DatabaseOptions, SqlLimits};
+use crate::limits::SqlLimits;
+use crate::open::DatabaseOptions;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 
 mod alter_column;

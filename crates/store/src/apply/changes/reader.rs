@@ -6,11 +6,11 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 
 use command::changes::{ChangeDecodeError, ChangeGroup};
-use sqlite::limits::MemoryReservation;
+use memory::{Exhausted, Reservation, Share};
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::apply::changes::frames::{FrameReader, GroupBytes};
+use crate::apply::changes::frames::FrameReader;
 use crate::apply::changes::{ChangeLog, HEADER_BYTES, Segment};
 
 /// An item in the change stream.
@@ -27,14 +27,10 @@ pub enum ChangeItem {
     },
 }
 
-/// Describes which parts of the changes a [`ChangeReader`]'s caller uses. The selection determines how much memory the
-/// reader reserves.
+/// Describes which parts of the changes a [`ChangeReader`]'s caller uses.
 pub trait ChangeSelection {
     /// Returns whether column values should be decoded for the rows of `table`.
     fn needs_values(&self, table: &str) -> bool;
-
-    /// Returns an upper bound on the memory that the caller needs to process `group`, in bytes.
-    fn output_bytes(&self, group: &ChangeGroup) -> usize;
 }
 
 /// Selects all changes, without column values.
@@ -43,10 +39,6 @@ pub struct WithoutValues;
 impl ChangeSelection for WithoutValues {
     fn needs_values(&self, _: &str) -> bool {
         false
-    }
-
-    fn output_bytes(&self, _: &ChangeGroup) -> usize {
-        0
     }
 }
 
@@ -122,16 +114,36 @@ impl ChangeReader {
 
     /// Returns the next item, or `None` if the reader has caught up. May block on disk I/O.
     ///
-    /// Resizes the `memory` reservation to cover the decoded changes plus [`ChangeSelection::output_bytes`].
-    ///
     /// # Errors
     ///
-    /// Returns an I/O error, or [`ErrorKind::OutOfMemory`] if the node's memory budget for reads is exhausted. The next
-    /// call retries the same changes.
-    pub fn read_next(
+    /// Returns an I/O error, or [`ErrorKind::OutOfMemory`] if the decoded changes do not fit in [`Share::Results`]. The
+    /// next call retries the same changes.
+    pub fn read_next(&mut self, selection: &impl ChangeSelection) -> io::Result<Option<ChangeItem>> {
+        self.encode_next(selection, Ok)
+    }
+
+    /// Like [`Self::read_next`], but returns what `encode` makes of the item. The decoded changes stay counted while
+    /// `encode` runs. If `encode` runs out of memory, this fails like `read_next`, and the item is not consumed.
+    pub fn encode_next<T>(
         &mut self,
         selection: &impl ChangeSelection,
-        memory: &mut MemoryReservation,
+        encode: impl FnOnce(ChangeItem) -> Result<T, Exhausted>,
+    ) -> io::Result<Option<T>> {
+        let (position, cursor, mut memory) = (self.position, self.cursor, Reservation::new(Share::Results));
+        let Some(item) = self.read_item(selection, &mut memory)? else {
+            return Ok(None);
+        };
+        let (ChangeItem::Gap { to: index, .. } | ChangeItem::Group(ChangeGroup { index, .. })) = item;
+        encode(item).map(Some).map_err(|_| {
+            (self.position, self.cursor, self.frames) = (position, cursor, None);
+            out_of_memory_error(index)
+        })
+    }
+
+    fn read_item(
+        &mut self,
+        selection: &impl ChangeSelection,
+        memory: &mut Reservation,
     ) -> io::Result<Option<ChangeItem>> {
         loop {
             let (segment, next) = {
@@ -167,7 +179,7 @@ impl ChangeReader {
         &mut self,
         segment: Segment,
         selection: &impl ChangeSelection,
-        memory: &mut MemoryReservation,
+        memory: &mut Reservation,
     ) -> io::Result<Option<ChangeItem>> {
         let path = || segment.path(&self.log.0.dir);
         // An error leaves `self.frames` empty, so the next call reopens the file at the same frame.
@@ -184,20 +196,15 @@ impl ChangeReader {
             let mut group = ChangeGroup::decode_header(bytes)?;
             index = group.index;
             if index > self.position {
-                decode_changes(&mut group, bytes, selection, memory)?;
+                memory.resize(0);
+                let mut reserve = |more| memory.try_grow(more).is_ok();
+                group.decode_changes(bytes, |table| selection.needs_values(table), &mut reserve)?;
             }
             Ok(group)
         });
         let group = match decoded? {
             Some(Ok(group)) => group,
-            Some(Err(ChangeDecodeError::TooLarge)) => {
-                memory.set(0);
-                let message = format!(
-                    "the changes of entry {index} exceed this node's available read memory; request the changes \
-                     without row values, or give the node more memory"
-                );
-                return Err(io::Error::new(ErrorKind::OutOfMemory, message));
-            }
+            Some(Err(ChangeDecodeError::TooLarge)) => return Err(out_of_memory_error(index)),
             Some(Err(ChangeDecodeError::Corrupt)) | None => {
                 warn!(file = %path().display(), "change log segment is corrupt");
                 // Frame boundaries are unknown after a corrupt frame, so report the rest of the segment as a gap.
@@ -218,22 +225,10 @@ impl ChangeReader {
     }
 }
 
-/// Decodes the changes of `group` from `bytes`, and resizes the `memory` reservation to cover the decoded changes plus
-/// [`ChangeSelection::output_bytes`].
-fn decode_changes(
-    group: &mut ChangeGroup,
-    bytes: &mut GroupBytes<'_>,
-    selection: &impl ChangeSelection,
-    memory: &mut MemoryReservation,
-) -> Result<(), ChangeDecodeError> {
-    let mut total = 0_usize;
-    let mut reserve = |bytes| {
-        total = total.saturating_add(bytes);
-        memory.try_set(total).is_ok()
-    };
-    group.decode_changes(bytes, |table| selection.needs_values(table), &mut reserve)?;
-    match reserve(selection.output_bytes(group)) {
-        true => Ok(()),
-        false => Err(ChangeDecodeError::TooLarge),
-    }
+fn out_of_memory_error(index: u64) -> io::Error {
+    let message = format!(
+        "the changes of entry {index} need more memory than this node has left for results; request the changes \
+         without row values, or give the node more memory"
+    );
+    io::Error::new(ErrorKind::OutOfMemory, message)
 }

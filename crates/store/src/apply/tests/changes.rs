@@ -6,7 +6,6 @@ use std::time::Duration;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::{CommandAction, SettingsChange};
 use command::request::{Cell, Value};
-use sqlite::limits::MemoryReservation;
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
 use crate::apply::changes::reader::{ChangeItem, ChangeSelection};
@@ -30,10 +29,6 @@ struct WithValues;
 impl ChangeSelection for WithValues {
     fn needs_values(&self, _: &str) -> bool {
         true
-    }
-
-    fn output_bytes(&self, _: &ChangeGroup) -> usize {
-        0
     }
 }
 
@@ -77,10 +72,7 @@ impl CaptureFixture {
     fn items_after(&self, after: u64) -> Vec<String> {
         let mut reader = self.log.read_after(after);
         let mut summaries = Vec::new();
-        while let Some(item) = reader
-            .read_next(&WithValues, &mut MemoryReservation::default())
-            .unwrap()
-        {
+        while let Some(item) = reader.read_next(&WithValues).unwrap() {
             summaries.push(match item {
                 ChangeItem::Gap { from, to } => format!("gap {from}-{to}"),
                 ChangeItem::Group(group) if group.is_reset => format!("{} reset", group.index),
@@ -212,10 +204,7 @@ fn replaying_the_changes_reproduces_the_database() {
     }
     let copy = rusqlite::Connection::open_in_memory().unwrap();
     let mut reader = fixture.log.read_after(1);
-    while let Some(item) = reader
-        .read_next(&WithValues, &mut MemoryReservation::default())
-        .unwrap()
-    {
+    while let Some(item) = reader.read_next(&WithValues).unwrap() {
         let ChangeItem::Group(group) = item else {
             panic!("{item:?}")
         };

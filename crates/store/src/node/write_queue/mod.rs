@@ -35,6 +35,7 @@ use std::time::Duration;
 
 use command::entry::{Command, CommandAction};
 use command::request::{KeyOrigin, Statement, WriteReply};
+use memory::{Reservation, Share};
 use parking_lot::Mutex;
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};
@@ -43,12 +44,17 @@ use tokio::time::{Instant, timeout_at};
 use crate::error::Error;
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::node::{Inner, Node};
-use crate::raft::proposal::{ProposalBudget, ProposalPermit, command_size};
+use crate::raft::proposal::{COMMAND_BYTES_MAX, command_size};
 
 pub use active::ActiveWrite;
 
 /// How often a request that is past its timeout checks whether its statements are still running.
 const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Maximum number of requests in the queue. The node can apply this many small writes in about 200 ms.
+const REQUESTS_MAX: usize = 16 * 1024;
+
+const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; try again later");
 
 /// How the leader schedules a write.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +85,7 @@ pub(crate) struct WriteQueue {
     state: Mutex<QueueState>,
     /// Wakes the proposer task.
     submitted: Notify,
-    budget: ProposalBudget,
+    submitted_count: AtomicU64,
     last_id: AtomicU64,
     /// The memory that a quorum of voters can give to one write, in bytes.
     quorum_memory_bytes: AtomicI64,
@@ -115,7 +121,7 @@ struct Request {
     deadline: Instant,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
-    _permit: ProposalPermit,
+    _memory: Reservation,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +160,7 @@ impl WriteQueue {
         Self {
             state: Mutex::default(),
             submitted: Notify::new(),
-            budget: ProposalBudget::new(),
+            submitted_count: AtomicU64::new(0),
             last_id: AtomicU64::new(0),
             quorum_memory_bytes: AtomicI64::new(i64::MAX),
         }
@@ -163,7 +169,7 @@ impl WriteQueue {
     /// Returns the number of requests so far. A caller can compare two readings to find out whether other clients are
     /// also writing.
     pub(super) fn submitted_count(&self) -> u64 {
-        self.budget.acquired_count()
+        self.submitted_count.load(Ordering::Relaxed)
     }
 
     /// Limits the memory of a write to the highest value that a majority of `voter_limits` reach, so that a quorum can
@@ -173,6 +179,19 @@ impl WriteQueue {
         let median = voter_limits.get(voter_limits.len().saturating_sub(1) / 2);
         self.quorum_memory_bytes
             .store(median.copied().unwrap_or(i64::MAX), Ordering::Relaxed);
+    }
+
+    /// Reserves memory for a command of `bytes` bytes, which is kept both encoded and decoded.
+    fn reserve(&self, bytes: usize) -> Result<Reservation, Error> {
+        // A follower receives, logs and decodes an entry as a whole, so a quorum needs room for several copies.
+        let quorum_bytes = usize::try_from(self.quorum_memory_bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+        let limit = COMMAND_BYTES_MAX
+            .min(Share::Writes.reservation_max() / 2)
+            .min(quorum_bytes / 8);
+        if bytes > limit {
+            return Err(Error::TooLarge { bytes, limit });
+        }
+        Share::Writes.reserve(2 * bytes).map_err(|_| QUEUE_FULL_ERROR)
     }
 
     fn next_id(&self) -> u64 {
@@ -323,8 +342,8 @@ impl Node {
     pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
         let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
         let bytes = command_size(&command);
-        let permit = match self.admit(&command, bytes, deadline).await {
-            Ok(permit) => permit,
+        let memory = match self.admit(&command, bytes, deadline).await {
+            Ok(memory) => memory,
             Err(error) => return (Err(error), command),
         };
         let ticket = Ticket {
@@ -343,13 +362,17 @@ impl Node {
             deadline,
             phase: Phase::Waiting,
             completion,
-            _permit: permit,
+            _memory: memory,
         };
         {
             let mut state = queue.state.lock();
+            if state.requests.len() >= REQUESTS_MAX {
+                return (Err(QUEUE_FULL_ERROR), request.command);
+            }
             state.requests.insert(ticket, request);
             state.waiting.insert(ticket);
         }
+        queue.submitted_count.fetch_add(1, Ordering::Relaxed);
         queue.submitted.notify_one();
         let mut check_at = deadline;
         loop {
@@ -364,8 +387,8 @@ impl Node {
     }
 
     /// Checks that this node can accept `command`, and reserves memory for it.
-    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<ProposalPermit, Error> {
-        let permit = self.inner.write_queue.budget.try_acquire(bytes)?;
+    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
+        let memory = self.inner.write_queue.reserve(bytes)?;
         self.inner.check_can_propose()?;
         let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
         if !is_settings && !self.inner.settings_initialized.initialized() {
@@ -373,7 +396,7 @@ impl Node {
             let initialized = timeout_at(deadline, self.initialize_settings()).await;
             initialized.map_err(|_| Error::EnqueueTimeout)??;
         }
-        Ok(permit)
+        Ok(memory)
     }
 }
 

@@ -164,16 +164,9 @@ async fn full_queue_delays_and_then_rejects_requests() {
 }
 
 #[tokio::test]
-async fn queue_memory_is_bounded() {
+async fn oversized_queued_write_is_rejected() {
     let server = TestServer::without_leader().await;
     let large = format!("[\"{}\"]", "x".repeat(BODY_BYTES_MAX));
     let response = server.post("/db/execute?queue&noleader", &large).await;
     assert_eq!(response.status, 413);
-    let large = format!("[\"{}\"]", "x".repeat(BODY_BYTES_MAX - 4096));
-    let mut accepted = 0;
-    while server.post("/db/execute?queue&noleader", &large).await.status == 200 {
-        accepted += 1;
-        assert!(accepted <= 8, "the queue never filled up");
-    }
-    assert_eq!(accepted, 4);
 }

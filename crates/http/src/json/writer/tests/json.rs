@@ -3,9 +3,9 @@
 use crate::json::writer::{JsonWriter, Pretty, push_string};
 
 fn encode_string(text: &[u8]) -> String {
-    let mut out = Vec::new();
+    let mut out = memory::OutputBuffer::default();
     push_string(&mut out, text);
-    String::from_utf8(out).unwrap()
+    String::from_utf8(out.to_vec()).unwrap()
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn write_sample_document(pretty: Pretty) -> String {
     json.boolean(true);
     json.end_object();
     json.end_object();
-    String::from_utf8(json.out).unwrap()
+    String::from_utf8(json.out.to_vec()).unwrap()
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn rewind_discards_output_written_since_the_mark() {
     json.rewind(mark);
     json.integer(2);
     json.end_array();
-    assert_eq!(json.out, b"[1,2]");
+    assert_eq!(&json.out[..], b"[1,2]");
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn serde_json_objects_are_written_in_key_order() {
     let mut json = JsonWriter::new(Pretty::No);
     json.tree(&serde_json::json!({"b": 1.0, "a": [null, true, "<"], "c": 18446744073709551615u64, "d": -1}));
     assert_eq!(
-        String::from_utf8(json.out).unwrap(),
+        String::from_utf8(json.out.to_vec()).unwrap(),
         r#"{"a":[null,true,"\u003c"],"b":1,"c":18446744073709551615,"d":-1}"#
     );
 }

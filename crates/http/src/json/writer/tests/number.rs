@@ -3,9 +3,9 @@
 use crate::json::writer::push_float;
 
 fn format_double(value: f64) -> String {
-    let mut out = Vec::new();
+    let mut out = memory::OutputBuffer::default();
     push_float(&mut out, value);
-    String::from_utf8(out).unwrap()
+    String::from_utf8(out.to_vec()).unwrap()
 }
 
 #[test]

@@ -5,7 +5,8 @@ use command::request::{RequestKind, WriteRequest};
 use super::{Fixture, format_reply, make_write_request};
 use crate::error::Error;
 use crate::extensions::{Extensions, Library, LocalExtension};
-use crate::open::{DatabaseOptions, SqlLimits};
+use crate::limits::SqlLimits;
+use crate::open::DatabaseOptions;
 use crate::write::writer::DatabaseWriter;
 
 #[test]

@@ -4,9 +4,10 @@ use std::thread;
 
 use rusqlite::Connection;
 
-use crate::limits::{
-    GROUP_STACK_BYTES, NESTING_STACK_BYTES_MAX, STACK_BYTES, check_statement_size, estimate_cost, find_too_deep_view,
+use crate::complexity::{
+    GROUP_STACK_BYTES, NESTING_STACK_BYTES_MAX, check_statement_size, estimate_cost, find_too_deep_view,
 };
+use crate::limits::STACK_BYTES;
 
 /// Wraps `middle` in `times` pairs of `open` and `close`.
 fn nest_sql(open: &str, middle: &str, close: &str, times: usize) -> String {

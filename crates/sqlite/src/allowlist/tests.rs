@@ -10,8 +10,9 @@ use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 use rusqlite::limits::Limit;
 
-use crate::limits::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS, function_allowed_on};
-use crate::open::{DatabaseOptions, SqlLimits, open_reader};
+use crate::allowlist::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS, function_allowed_on};
+use crate::limits::SqlLimits;
+use crate::open::{DatabaseOptions, open_reader};
 use crate::read::monitor::QueryCancelToken;
 use crate::read::reader::{QueryOptions, Reader};
 use crate::write::execute::{RetryState, SavepointPolicy};

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::process::{cgroup_memory_limit_paths, memory_limit_bytes};
+use super::{ProcessMemory, cgroup_limit_paths, detect_limit};
 
 #[test]
 fn finds_cgroup_v1_and_v2_memory_limits() {
-    let found = |groups: &str| cgroup_memory_limit_paths(groups);
+    let found = |groups: &str| cgroup_limit_paths(groups);
     let paths = |paths: &[&str]| paths.iter().map(PathBuf::from).collect::<Vec<_>>();
     assert_eq!(
         found("0::/system.slice/quorlited.service\n"),
@@ -25,5 +25,5 @@ fn finds_cgroup_v1_and_v2_memory_limits() {
         ])
     );
     assert_eq!(found("0::/\n"), paths(&["/sys/fs/cgroup/memory.max"]));
-    assert!(memory_limit_bytes() > 1 << 20);
+    assert!((1..detect_limit().unwrap()).contains(&ProcessMemory::read().anonymous));
 }

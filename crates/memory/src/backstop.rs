@@ -1,0 +1,147 @@
+//! Reads the memory limit and the memory use of the process from the operating system, and puts the pool under pressure
+//! when the two get close.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
+
+use tracing::warn;
+
+use crate::pool::{POOL, limit};
+
+#[cfg(test)]
+mod tests;
+
+/// Above this percentage of the limit, the allocators are made to return their free memory to the kernel.
+const RELEASE_PERCENT: usize = 70;
+
+/// Above this percentage of the limit, the process is under pressure. The rest is for code and kernel memory, and for
+/// what requests allocate between two measurements.
+const PRESSURE_PERCENT: usize = 80;
+
+/// The fastest rate at which the process is expected to fill memory. The next measurement is due before the process
+/// could come under pressure at this rate, so an idle node rarely wakes up. The `earlyoom` daemon works the same way.
+const FILL_BYTES_PER_MS: usize = 1 << 20;
+
+const INTERVAL_MIN_MS: usize = 10;
+const INTERVAL_MAX_MS: usize = 1000;
+
+/// Minimum interval between warnings about memory pressure.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+static RELEASE_FUNCTION: OnceLock<fn()> = OnceLock::new();
+
+/// The memory use of the process in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ProcessMemory {
+    /// The resident set size.
+    pub resident: usize,
+    /// The part of `resident` that is not backed by files, and that the kernel therefore cannot reclaim.
+    pub anonymous: usize,
+    /// The size of the virtual address space.
+    pub virtual_size: usize,
+}
+
+impl ProcessMemory {
+    /// Reads the current values from `/proc`. Unavailable values are 0.
+    pub fn read() -> Self {
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let bytes = |name| parse_kib_field(&status, name).unwrap_or(0);
+        Self {
+            resident: bytes("VmRSS:"),
+            anonymous: bytes("RssAnon:"),
+            virtual_size: bytes("VmSize:"),
+        }
+    }
+}
+
+/// Returns the bytes in a line such as `VmRSS:    11876 kB`.
+fn parse_kib_field(text: &str, name: &str) -> Option<usize> {
+    let value = text.lines().find_map(|line| line.strip_prefix(name))?;
+    let kib: usize = value.split_whitespace().next()?.parse().ok()?;
+    Some(kib.saturating_mul(1024))
+}
+
+/// Returns the memory available to this process: the physical memory or the cgroup limit, whichever is lower. Returns
+/// `None` if neither can be read.
+pub fn detect_limit() -> Option<usize> {
+    let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
+    let physical = parse_kib_field(&read(Path::new("/proc/meminfo")), "MemTotal:");
+    let paths = cgroup_limit_paths(&read(Path::new("/proc/self/cgroup")));
+    // In a cgroup without a limit, the file contains "max", which fails to parse and is skipped.
+    let limits = paths.iter().filter_map(|path| read(path).trim().parse().ok());
+    limits.chain(physical).min()
+}
+
+/// Returns the paths that may contain a memory limit, given the contents of `/proc/self/cgroup`.
+///
+/// The list covers the process's cgroup and all of its ancestors, for both cgroup v1 and v2. It includes the root,
+/// because that is where a container's own cgroup is mounted.
+fn cgroup_limit_paths(cgroups: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for line in cgroups.lines() {
+        let mut parts = line.splitn(3, ':').skip(1);
+        let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else {
+            continue;
+        };
+        let (root, name) = match controllers {
+            "" => ("/sys/fs/cgroup", "memory.max"),
+            _ if controllers.split(',').any(|one| one == "memory") => {
+                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            }
+            _ => continue,
+        };
+        let path = Path::new(path.trim_start_matches('/'));
+        files.extend(path.ancestors().map(|group| Path::new(root).join(group).join(name)));
+    }
+    files
+}
+
+/// Starts the thread that measures the memory use of the process and puts the pool under pressure near the limit.
+/// `release` implements [`release_free_memory`].
+///
+/// # Errors
+///
+/// Fails if the thread cannot be started.
+pub fn start_backstop(release: fn()) -> io::Result<()> {
+    RELEASE_FUNCTION.get_or_init(|| release);
+    let thread = thread::Builder::new().name("memory".to_owned());
+    thread.spawn(watch_memory).map(drop)
+}
+
+/// Makes the allocators return their free memory to the kernel, which can take a few milliseconds. Does nothing before
+/// [`start_backstop`] is called.
+pub fn release_free_memory() {
+    if let Some(release) = RELEASE_FUNCTION.get() {
+        release();
+    }
+}
+
+fn watch_memory() {
+    let (release_bytes, pressure_bytes) = (limit() / 100 * RELEASE_PERCENT, limit() / 100 * PRESSURE_PERCENT);
+    let mut last_warning: Option<Instant> = None;
+    loop {
+        let used = ProcessMemory::read().anonymous;
+        if used < pressure_bytes {
+            POOL.end_pressure();
+        } else {
+            POOL.increase_pressure();
+            if last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+                last_warning = Some(Instant::now());
+                warn!(
+                    used,
+                    limit = limit(),
+                    "memory use is near the limit; rejecting new work and canceling the largest requests"
+                );
+            }
+        }
+        if used >= release_bytes {
+            release_free_memory();
+        }
+        let interval_ms = pressure_bytes.saturating_sub(used) / FILL_BYTES_PER_MS;
+        thread::sleep(Duration::from_millis(
+            interval_ms.clamp(INTERVAL_MIN_MS, INTERVAL_MAX_MS) as u64,
+        ));
+    }
+}

@@ -1,0 +1,298 @@
+//! The table of shares, and the reservations that are taken from them.
+
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+
+#[cfg(test)]
+mod tests;
+
+/// A reservation of at most this size is *small*. The last eighth of each share is kept for small reservations, so that
+/// large requests cannot starve ordinary ones.
+pub(crate) const SMALL_BYTES: usize = 64 * 1024;
+
+/// The backstop never cancels a reservation of at most this size, so point reads and small writes always work.
+const NEVER_CANCELED_BYTES: usize = 16 * 1024;
+
+/// The limit before [`set_limit`] is called. Sums of reservations cannot overflow below it.
+const UNLIMITED: usize = usize::MAX / 4;
+
+/// A part of the node's memory that is set aside for one purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Share {
+    /// Large request headers. They have their own share because they arrive before the client is authenticated.
+    Headers,
+    /// Request bodies and WebSocket messages, in raw and parsed form.
+    Requests,
+    /// SQLite's working memory for queries, and responses that clients have not read yet.
+    Results,
+    /// Writes that the leader has accepted and not applied yet.
+    Writes,
+    /// Writes in the queue of `/db/execute?queue`.
+    QueuedWrites,
+    /// SQLite's working memory for the write that is being executed.
+    Apply,
+    /// The statements of open interactive transactions, which are kept until COMMIT.
+    Transactions,
+    /// The statements and results of live queries.
+    Subscriptions,
+    /// Recent log entries, and the page caches, parsed schemas and prepared statements of SQLite connections.
+    Caches,
+}
+
+impl Share {
+    /// All shares.
+    pub const ALL: [Self; 9] = [
+        Self::Headers,
+        Self::Requests,
+        Self::Results,
+        Self::Writes,
+        Self::QueuedWrites,
+        Self::Apply,
+        Self::Transactions,
+        Self::Subscriptions,
+        Self::Caches,
+    ];
+
+    /// Returns the share's name and its percentage of the limit. The remaining 20% is for code, thread stacks and
+    /// sockets.
+    ///
+    /// * Seven eighths of `Results` exceed `Apply`. Storing a value and returning it both take two copies, so a node
+    ///   can return what it could store.
+    /// * `Writes` holds two copies of everything in `QueuedWrites` or `Transactions`, so both can always be proposed.
+    const fn definition(self) -> (&'static str, usize) {
+        match self {
+            Self::Headers => ("headers", 1),
+            Self::Requests => ("requests", 10),
+            Self::Results => ("results", 22),
+            Self::Writes => ("writes", 8),
+            Self::QueuedWrites => ("queued_writes", 2),
+            Self::Apply => ("apply", 18),
+            Self::Transactions => ("transactions", 4),
+            Self::Subscriptions => ("subscriptions", 4),
+            Self::Caches => ("caches", 11),
+        }
+    }
+
+    /// Returns the name that appears in `/status`, `/metrics` and error messages.
+    pub fn name(self) -> &'static str {
+        self.definition().0
+    }
+
+    /// Returns the size of the share in bytes.
+    pub fn limit(self) -> usize {
+        POOL.share_limit(self)
+    }
+
+    /// Returns the size in bytes of the largest reservation that the share can grant.
+    pub fn reservation_max(self) -> usize {
+        POOL.large_limit(self)
+    }
+
+    /// Returns the number of bytes that are currently reserved.
+    pub fn used(self) -> usize {
+        POOL.used[self as usize].load(Relaxed)
+    }
+
+    /// Reserves `bytes` bytes. Fails like [`Reservation::try_resize`].
+    pub fn reserve(self, bytes: usize) -> Result<Reservation, Exhausted> {
+        let mut reservation = Reservation::new(self);
+        reservation.try_resize(bytes).map(|()| reservation)
+    }
+
+    /// Counts `data` toward this share until the returned bytes are dropped; see [`Reservation::into_bytes`].
+    pub fn track(self, data: Vec<u8>) -> Bytes {
+        Reservation::new(self).into_bytes(data)
+    }
+}
+
+/// The error for a reservation that was denied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the request needs more memory than this node has left for {} ({} MB in total); {}",
+    .share.name().replace('_', " "),
+    .share_bytes >> 20,
+    if *.is_too_large { "process less data per request, or give the node more memory" } else { "try again later" }
+)]
+pub struct Exhausted {
+    share: Share,
+    share_bytes: usize,
+    /// Whether the reservation would be denied even on an idle node, so that a retry cannot succeed.
+    pub is_too_large: bool,
+}
+
+/// The limit and the bytes reserved from each share.
+#[derive(Debug)]
+pub(crate) struct MemoryPool {
+    limit: AtomicUsize,
+    used: [AtomicUsize; Share::ALL.len()],
+    /// Reservations above this size are canceled. It is `usize::MAX` unless the process is under memory pressure.
+    cancel_above: AtomicUsize,
+}
+
+pub(crate) static POOL: MemoryPool = MemoryPool::new(UNLIMITED);
+
+/// Sets the memory limit of the process in bytes. Call this once, before the node is opened.
+pub fn set_limit(bytes: usize) {
+    POOL.limit.store(bytes.min(UNLIMITED), Relaxed);
+}
+
+/// Returns the memory limit of the process in bytes.
+pub fn limit() -> usize {
+    POOL.limit.load(Relaxed)
+}
+
+/// Returns whether the real memory use of the process is near the limit. New work that needs untracked memory, such as
+/// a thread or a SQLite connection, must then be rejected.
+pub fn is_under_pressure() -> bool {
+    POOL.cancel_above.load(Relaxed) != usize::MAX
+}
+
+impl MemoryPool {
+    pub(crate) const fn new(limit: usize) -> Self {
+        Self {
+            limit: AtomicUsize::new(limit),
+            used: [const { AtomicUsize::new(0) }; Share::ALL.len()],
+            cancel_above: AtomicUsize::new(usize::MAX),
+        }
+    }
+
+    fn share_limit(&self, share: Share) -> usize {
+        self.limit.load(Relaxed) / 100 * share.definition().1
+    }
+
+    /// Returns how far reservations that are not small may fill `share`.
+    fn large_limit(&self, share: Share) -> usize {
+        self.share_limit(share) / 8 * 7
+    }
+
+    /// Cancels the largest requests. Each call halves the size above which a reservation is canceled, so repeated calls
+    /// reach smaller and smaller requests.
+    pub(crate) fn increase_pressure(&self) {
+        let previous = self.cancel_above.load(Relaxed).min(self.limit.load(Relaxed) / 4);
+        self.cancel_above
+            .store((previous / 2).max(NEVER_CANCELED_BYTES), Relaxed);
+    }
+
+    pub(crate) fn end_pressure(&self) {
+        self.cancel_above.store(usize::MAX, Relaxed);
+    }
+}
+
+/// Memory that is reserved from a [`Share`] until the reservation is dropped.
+#[derive(Debug)]
+pub struct Reservation {
+    pool: &'static MemoryPool,
+    share: Share,
+    bytes: usize,
+}
+
+impl Reservation {
+    /// Creates an empty reservation.
+    pub const fn new(share: Share) -> Self {
+        Self::in_pool(&POOL, share)
+    }
+
+    pub(crate) const fn in_pool(pool: &'static MemoryPool, share: Share) -> Self {
+        Self { pool, share, bytes: 0 }
+    }
+
+    /// Returns the number of reserved bytes.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Resizes the reservation, even if that exceeds the share. Use this for data that is already in memory and cannot
+    /// be discarded.
+    pub fn resize(&mut self, bytes: usize) {
+        if bytes != self.bytes {
+            self.pool.used[self.share as usize].fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+            self.bytes = bytes;
+        }
+    }
+
+    /// Resizes the reservation to `bytes`. Shrinking always succeeds.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the share has too little memory left, or if the process is under memory pressure and the reservation is
+    /// not small. The reservation is then unchanged.
+    pub fn try_resize(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        if bytes <= self.bytes {
+            self.resize(bytes);
+            return Ok(());
+        }
+        let (pool, more) = (self.pool, bytes - self.bytes);
+        let fill_max = match pool.cancel_above.load(Relaxed) {
+            cancel_above if bytes <= SMALL_BYTES.min(cancel_above) => pool.share_limit(self.share),
+            usize::MAX => pool.large_limit(self.share),
+            _ => 0,
+        };
+        let add = |used: usize| used.checked_add(more).filter(|used| *used <= fill_max);
+        if pool.used[self.share as usize]
+            .try_update(Relaxed, Relaxed, add)
+            .is_err()
+        {
+            return Err(self.denial(bytes));
+        }
+        self.bytes = bytes;
+        Ok(())
+    }
+
+    /// Adds `bytes` to the reservation. Fails like [`Self::try_resize`].
+    pub fn try_grow(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        self.try_resize(self.bytes.saturating_add(bytes))
+    }
+
+    /// Fails if the backstop has canceled this reservation. Work that can run for a long time without growing its
+    /// reservation calls this periodically.
+    pub fn check_canceled(&self) -> Result<(), Exhausted> {
+        match self.bytes > self.pool.cancel_above.load(Relaxed) {
+            true => Err(self.denial(self.bytes)),
+            false => Ok(()),
+        }
+    }
+
+    /// Resizes the reservation to the length of `data`, and keeps it until the returned bytes are dropped. Small data
+    /// is not counted, which saves an allocation for most responses.
+    pub fn into_bytes(mut self, data: Vec<u8>) -> Bytes {
+        if data.len() <= SMALL_BYTES {
+            return data.into();
+        }
+        self.resize(data.len());
+        Bytes::from_owner(ReservedBytes {
+            data,
+            _reservation: self,
+        })
+    }
+
+    pub(crate) fn take(&mut self) -> Self {
+        std::mem::replace(self, Self::in_pool(self.pool, self.share))
+    }
+
+    fn denial(&self, bytes: usize) -> Exhausted {
+        Exhausted {
+            share: self.share,
+            share_bytes: self.pool.share_limit(self.share),
+            is_too_large: bytes > self.pool.large_limit(self.share),
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.resize(0);
+    }
+}
+
+struct ReservedBytes {
+    data: Vec<u8>,
+    _reservation: Reservation,
+}
+
+impl AsRef<[u8]> for ReservedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}

@@ -1,0 +1,53 @@
+//! Tests reservations against private pools.
+
+use super::{MemoryPool, Reservation, SMALL_BYTES, Share};
+
+const MB: usize = 1 << 20;
+
+fn reserve(pool: &'static MemoryPool, bytes: usize) -> Result<Reservation, super::Exhausted> {
+    let mut reservation = Reservation::in_pool(pool, Share::Requests);
+    reservation.try_resize(bytes).map(|()| reservation)
+}
+
+#[test]
+fn shares_add_up_to_less_than_the_limit_and_fit_each_other() {
+    let pool = MemoryPool::new(128 * MB);
+    let total: usize = Share::ALL.iter().map(|share| pool.share_limit(*share)).sum();
+    assert!(total <= 128 * MB / 100 * 80);
+    assert!(pool.large_limit(Share::Results) > pool.share_limit(Share::Apply));
+    assert!(pool.large_limit(Share::Writes) >= 2 * pool.share_limit(Share::QueuedWrites));
+    assert!(pool.large_limit(Share::Writes) + 7 >= 2 * pool.large_limit(Share::Transactions));
+}
+
+#[test]
+fn large_reservations_leave_room_for_small_ones() {
+    static POOL: MemoryPool = MemoryPool::new(80 * MB);
+    assert!(reserve(&POOL, 8 * MB).unwrap_err().is_too_large);
+    let large = reserve(&POOL, POOL.large_limit(Share::Requests)).unwrap();
+    assert!(!reserve(&POOL, SMALL_BYTES + 1).unwrap_err().is_too_large);
+    let small: Vec<Reservation> = std::iter::from_fn(|| reserve(&POOL, SMALL_BYTES).ok()).collect();
+    assert_eq!(small.len(), 16);
+    drop(small);
+    let bytes = large.into_bytes(vec![0; 6 * MB]);
+    assert!(reserve(&POOL, 2 * MB).is_err());
+    drop(bytes);
+    assert!(reserve(&POOL, 2 * MB).is_ok());
+}
+
+#[test]
+fn pressure_rejects_growth_and_cancels_the_largest_reservations_first() {
+    static POOL: MemoryPool = MemoryPool::new(80 * MB);
+    let mut reservations = [4 * MB, MB, 1000].map(|bytes| reserve(&POOL, bytes).unwrap());
+    let mut stages = Vec::new();
+    for _ in 0..20 {
+        POOL.increase_pressure();
+        let is_canceled = reservations.each_ref().map(|each| each.check_canceled().is_err());
+        stages.push(is_canceled);
+        assert!(reservations[1].try_grow(1).is_err());
+        assert!(reservations[2].try_grow(1).is_ok());
+    }
+    stages.dedup();
+    assert_eq!(stages, [[false; 3], [true, false, false], [true, true, false]]);
+    POOL.end_pressure();
+    assert!(reservations[0].check_canceled().is_ok() && reservations[1].try_grow(1).is_ok());
+}

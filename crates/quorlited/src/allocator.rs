@@ -1,0 +1,64 @@
+//! The server's allocator, which returns freed memory to the kernel soon enough for a small memory limit.
+//!
+//! mimalloc is fast for small blocks, but keeps freed memory for a second and copies a block to enlarge it. A burst of
+//! uploads would occupy several times the memory that the budget has granted. Large blocks therefore come from the
+//! system allocator, which maps them individually, enlarges them in place and unmaps them when they are freed.
+#![allow(unsafe_code)]
+
+use std::alloc::{GlobalAlloc, Layout, System};
+
+use mimalloc::MiMalloc;
+
+/// Blocks of at least this size come from the system allocator. Smaller blocks are too frequent for a system call each.
+const LARGE_BYTES_MIN: usize = 1 << 20;
+
+/// Allocates small blocks with mimalloc and large blocks with the system allocator.
+pub struct ServerAllocator;
+
+// SAFETY: every call is forwarded to one of two correct allocators. The size in a block's layout selects the allocator,
+// and callers pass the same layout when they free or resize the block.
+unsafe impl GlobalAlloc for ServerAllocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        match layout.size() < LARGE_BYTES_MIN {
+            true => unsafe { MiMalloc.alloc(layout) },
+            false => unsafe { System.alloc(layout) },
+        }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        match layout.size() < LARGE_BYTES_MIN {
+            true => unsafe { MiMalloc.dealloc(block, layout) },
+            false => unsafe { System.dealloc(block, layout) },
+        }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        match (layout.size() < LARGE_BYTES_MIN, size < LARGE_BYTES_MIN) {
+            (true, true) => unsafe { MiMalloc.realloc(block, layout, size) },
+            (false, false) => unsafe { System.realloc(block, layout, size) },
+            // SAFETY: the caller guarantees that `size` is valid for the alignment, and both blocks are long enough.
+            _ => unsafe {
+                let moved = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
+                if !moved.is_null() {
+                    moved.copy_from_nonoverlapping(block, layout.size().min(size));
+                    self.dealloc(block, layout);
+                }
+                moved
+            },
+        }
+    }
+}
+
+// SAFETY: this is the signature in `mimalloc.h`, and the function can be called on any thread at any time.
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+}
+
+/// Makes both allocators return their free memory to the kernel.
+pub(crate) fn release_free_memory() {
+    mi_collect(true);
+    store::release_free_memory();
+}

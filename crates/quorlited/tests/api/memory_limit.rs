@@ -1,0 +1,234 @@
+//! Tests the memory budget of a node that is started with `-memory-limit`.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use futures_util::future::join_all;
+use hyper::Method;
+use serde_json::{Value, json};
+
+use crate::server::{TestServer, temp_data_dir};
+
+const MB: usize = 1 << 20;
+
+async fn start_with_limit(megabytes: usize, flags: &[&str]) -> (TestServer, tempfile::TempDir) {
+    let (temp_dir, dir) = temp_data_dir();
+    let limit = (megabytes * MB).to_string();
+    let server = TestServer::start(&dir, &[&["-memory-limit", limit.as_str()], flags].concat()).await;
+    execute_ok(&server, "CREATE TABLE t(a)").await;
+    (server, temp_dir)
+}
+
+async fn execute_ok(server: &TestServer, sql: &str) {
+    let response = server.post_text("/db/execute", &json!([sql]).to_string()).await;
+    assert!(!response.contains("error"), "{sql}: {response}");
+}
+
+/// Opens a connection and sends `request`, without waiting for a response.
+fn send_raw(server: &TestServer, request: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(&server.http).unwrap();
+    // The write fails if the node rejects the request early.
+    stream.write_all(request.as_bytes()).ok();
+    stream
+}
+
+fn format_post(target: &str, body: &str) -> String {
+    let length = body.len();
+    format!("POST {target} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{body}")
+}
+
+/// Returns the status of the next response, or 0 if the connection was closed.
+fn read_status(stream: &mut TcpStream) -> u16 {
+    let mut start = [0; 12];
+    let status = stream
+        .read_exact(&mut start)
+        .ok()
+        .and_then(|()| str::from_utf8(&start[9..]).ok());
+    status.map_or(0, |status| status.parse().unwrap())
+}
+
+async fn wait_for_share_use(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
+    let target = format!("/status?key=memory.shares.{share}.used");
+    let is_expected = |response: &crate::server::TestResponse| predicate(response.body.trim().parse().unwrap());
+    server.wait_for(&target, is_expected).await;
+}
+
+async fn run_pipeline(server: &TestServer, requests: Vec<Value>) -> Value {
+    let body = json!({ "requests": requests }).to_string();
+    server.post("/v2/pipeline", &body).await.json()
+}
+
+#[tokio::test]
+async fn status_and_metrics_show_shares_that_fit_in_the_limit() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let memory = server.get("/status?key=memory").await.json();
+    assert_eq!(memory["limit"], 128 * MB);
+    let (shares, metrics) = (memory["shares"].as_object().unwrap(), server.get("/metrics").await.body);
+    let total: u64 = shares.values().map(|share| share["limit"].as_u64().unwrap()).sum();
+    assert!((1..128 << 20).contains(&total), "{total}");
+    for (name, share) in shares {
+        let sample = format!(
+            "quorlite_memory_share_limit_bytes{{share=\"{name}\"}} {}",
+            share["limit"]
+        );
+        assert!(metrics.contains(&sample), "{sample}");
+    }
+}
+
+#[tokio::test]
+async fn excess_uploads_are_rejected_and_small_writes_continue() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let make_upload = |bytes| json!([["INSERT INTO t VALUES(?)", "a".repeat(bytes)]]).to_string();
+    assert_eq!(server.post("/db/execute", &make_upload(7 * MB)).await.status, 413);
+
+    let upload = make_upload(3 * MB);
+    let request = format_post("/db/execute", &upload);
+    let (start, end) = request.split_at(request.len() - 1);
+    let mut unfinished = send_raw(&server, start);
+    wait_for_share_use(&server, "requests", |used| used >= 6 * MB).await;
+    let rejected = server.post("/db/execute", &upload).await;
+    assert_eq!((rejected.status, rejected.header("retry-after")), (503, Some("1")));
+    execute_ok(&server, "INSERT INTO t VALUES(1)").await;
+    unfinished.write_all(end.as_bytes()).unwrap();
+    assert_eq!(read_status(&mut unfinished), 200);
+
+    let responses = join_all((0..16).map(|_| server.post("/db/execute", &upload))).await;
+    assert!(responses.iter().all(|response| [200, 503].contains(&response.status)));
+    let stored = responses.iter().filter(|response| response.status == 200).count();
+    let count = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.json();
+    assert_eq!(count["results"][0]["values"], json!([[stored + 2]]));
+    wait_for_share_use(&server, "requests", |used| used == 0).await;
+}
+
+#[tokio::test]
+async fn node_returns_the_largest_value_that_it_can_store() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    let insert = |bytes: usize| format!("INSERT INTO t VALUES(CAST(printf('%.*c', {bytes}, '<') AS BLOB))");
+    let rejected = server
+        .post_text("/db/execute", &json!([insert(12 * MB)]).to_string())
+        .await;
+    assert!(rejected.contains("write_discarded"), "{rejected}");
+    execute_ok(&server, &format!("INSERT INTO t VALUES(randomblob({}))", 4 * MB)).await;
+    // As an escaped string, the value is larger than the whole share for results.
+    let response = server.download("/db/query?q=SELECT+a+FROM+t").await;
+    assert!(
+        response.len() > 14 * MB && response.ends_with(b"\"]]}]}"),
+        "{}",
+        response.len()
+    );
+}
+
+#[tokio::test]
+async fn query_and_write_results_that_do_not_fit_fail_with_an_error() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    let escaped = "SELECT CAST(zeroblob(3000000) AS TEXT)";
+    let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
+    let returning = "INSERT INTO t VALUES(zeroblob(3000000)) RETURNING a";
+    for (target, body) in [
+        ("/db/query", json!(["SELECT hex(zeroblob(20000000))"])),
+        ("/db/subscribe", json!([escaped])),
+        ("/v2/pipeline", pipeline),
+        ("/db/execute", json!([returning])),
+    ] {
+        let response = server.post(target, &body.to_string()).await.body;
+        assert!(
+            response.contains("more memory than this node has left"),
+            "{target}: {response:.300}"
+        );
+    }
+    let count = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.json();
+    assert_eq!(count["results"][0]["values"], json!([[1]]));
+}
+
+#[tokio::test]
+async fn idle_read_only_transactions_do_not_starve_other_transactions() {
+    let (server, _temp_dir) = start_with_limit(128, &["-txn-idle-timeout", "10m"]).await;
+    // Together, these parameters exceed the share for transactions.
+    let query = json!([["SELECT ? IS NULL", "a".repeat(2 * MB)]]).to_string();
+    for _ in 0..4 {
+        let started = server.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+        let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
+        assert_eq!(
+            server.send(Method::POST, "/db/query", &within, &query).await.status,
+            200
+        );
+    }
+    let insert = format!("INSERT INTO t VALUES('{}')", "b".repeat(MB));
+    let execute = |sql| json!({"type": "execute", "stmt": {"sql": sql}});
+    let results = run_pipeline(&server, ["BEGIN", &insert, "COMMIT"].map(execute).to_vec()).await;
+    assert!(!results.to_string().contains("error"), "{results}");
+}
+
+#[tokio::test]
+async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let (mut streams, mut statuses) = (Vec::new(), Vec::new());
+    for number in 0..3 {
+        let body = json!([[format!("SELECT {number}, ? IS NULL"), "a".repeat(MB)]]).to_string();
+        let mut stream = send_raw(&server, &format_post("/db/subscribe", &body));
+        statuses.push(read_status(&mut stream));
+        streams.push(stream);
+    }
+    assert_eq!(statuses, [200, 200, 503]);
+    drop(streams);
+    wait_for_share_use(&server, "subscriptions", |used| used == 0).await;
+}
+
+#[tokio::test]
+async fn stored_sql_is_limited_in_count_and_in_expansion() {
+    let (server, _temp_dir) = start_with_limit(1024, &[]).await;
+    let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});
+    // Storing used to take time in proportion to the number of stored texts, so this request ran for minutes.
+    let results = run_pipeline(&server, (0..132_000).map(|id| store(id, "")).collect()).await;
+    assert_eq!(results["results"][131_000]["type"], "ok");
+    assert_eq!(results["results"][131_999]["error"]["code"], "SQL_STORE_TOO_LARGE");
+
+    let stored = run_pipeline(&server, vec![store(1, &format!("SELECT 1{}", ",1".repeat(100_000)))]).await;
+    let steps = vec![json!({"stmt": {"sql_id": 1}}); 8000];
+    let cursor = json!({"baton": stored["baton"], "batch": {"steps": steps}});
+    let rejected = server.post("/v3/cursor", &cursor.to_string()).await;
+    assert!(rejected.body.contains("bytes of stored SQL"), "{:.300}", rejected.body);
+}
+
+#[tokio::test]
+async fn large_request_heads_are_limited() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let head = format!("GET /readyz HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(700_000));
+    let mut first = send_raw(&server, &head);
+    wait_for_share_use(&server, "headers", |used| used >= 700_000).await;
+    assert_ne!(read_status(&mut send_raw(&server, &format!("{head}\r\n\r\n"))), 200);
+    first.write_all(b"\r\n\r\n").unwrap();
+    assert_eq!(read_status(&mut first), 200);
+    wait_for_share_use(&server, "headers", |used| used == 0).await;
+}
+
+#[tokio::test]
+async fn queued_writes_are_limited() {
+    let flags = ["-write-queue-timeout", "10m", "-write-queue-batch-size", "1000"];
+    let (server, _temp_dir) = start_with_limit(128, &flags).await;
+    let mut statuses = Vec::new();
+    for bytes in [3 * MB, 900_000, 900_000, 900_000] {
+        let write = json!([["INSERT INTO t VALUES(?)", "a".repeat(bytes)]]).to_string();
+        statuses.push(server.post("/db/execute?queue", &write).await.status);
+    }
+    assert_eq!(statuses, [413, 200, 200, 503]);
+}
+
+#[tokio::test]
+async fn only_dedicated_threads_have_a_lower_priority() {
+    let (server, _temp_dir) = start_with_limit(1024, &[]).await;
+    let execute = |sql| json!({"type": "execute", "stmt": {"sql": sql}});
+    let long_query = "SELECT hex(zeroblob(100000))";
+    run_pipeline(&server, [long_query, "BEGIN", long_query].map(execute).to_vec()).await;
+    let read_thread = |entry: std::io::Result<std::fs::DirEntry>| {
+        let stat = std::fs::read_to_string(entry.ok()?.path().join("stat")).ok()?;
+        let (name, fields) = stat.split_once('(')?.1.rsplit_once(')')?;
+        Some((name.to_owned(), fields.split_whitespace().nth(16)?.parse::<i32>().ok()?))
+    };
+    let tasks = std::fs::read_dir(format!("/proc/{}/task", server.process_id())).unwrap();
+    let threads: Vec<(String, i32)> = tasks.filter_map(read_thread).collect();
+    let (_, normal_niceness) = threads[0];
+    let mut workers = threads.iter().filter(|(name, _)| name.starts_with("tokio")).peekable();
+    assert!(workers.peek().is_some(), "{threads:?}");
+    assert!(workers.all(|(_, niceness)| *niceness == normal_niceness), "{threads:?}");
+}

@@ -1,0 +1,232 @@
+//! Counts the memory that SQLite allocates toward the node's memory budget.
+//!
+//! SQLite runs a statement on a single thread, so its allocator charges a thread-local account, which is active during
+//! a [`MemoryScope`]. The account reserves memory from the pool in steps, and a point read never reaches the pool.
+
+use std::cell::{Cell, RefCell};
+use std::mem::ManuallyDrop;
+
+use memory::{Exhausted, Reservation, Share};
+
+use crate::disk::{self, LocalFailure};
+use crate::error::Error;
+
+/// The step in which an account reserves memory.
+const STEP_BYTES: i64 = 256 * 1024;
+
+/// A scope that has reserved more than this many bytes makes the allocator release its free memory afterward.
+const RELEASE_ABOVE_BYTES: usize = 4 << 20;
+
+/// Size of a connection's page cache in KiB, unless the node is short of memory. This is SQLite's default.
+pub(crate) const CACHE_KIB_MAX: usize = 2048;
+const CACHE_KIB_MIN: usize = 256;
+
+/// How one kind of connection divides its third of [`Share::Caches`]. A small node has smaller page caches, and then
+/// fewer connections.
+#[derive(Clone, Copy, Debug)]
+pub struct PageCacheBudget {
+    pub(crate) cache_kib: usize,
+    /// The number of connections whose page caches fit.
+    pub connections_max: usize,
+}
+
+impl PageCacheBudget {
+    /// Returns the budget of read connections.
+    pub fn for_readers() -> Self {
+        Self::divide_among(32)
+    }
+
+    /// Returns the budget of interactive transactions, which are often idle and therefore more numerous.
+    pub fn for_forks() -> Self {
+        Self::divide_among(256)
+    }
+
+    fn divide_among(connections: usize) -> Self {
+        let total_kib = Share::Caches.limit() / 3 / 1024;
+        let cache_kib = (total_kib / connections).clamp(CACHE_KIB_MIN, CACHE_KIB_MAX);
+        Self {
+            cache_kib,
+            connections_max: (total_kib / cache_kib).max(2),
+        }
+    }
+}
+
+/// Returns whether the node's caches exceed their share, which only very large schemas can cause.
+pub(crate) fn are_caches_full() -> bool {
+    Share::Caches.used() > Share::Caches.limit()
+}
+
+/// This thread's memory usage in the current [`MemoryScope`].
+struct MemoryAccount {
+    /// Bytes allocated minus bytes freed.
+    used: Cell<i64>,
+    /// The value that `used` may reach without a larger reservation. Unlimited outside a scope.
+    granted: Cell<i64>,
+    /// The limit of a write, or `None` for a read.
+    write_bytes_max: Cell<Option<i64>>,
+    reservation: RefCell<Reservation>,
+    /// Why the current read was denied more memory.
+    denial: Cell<Option<Exhausted>>,
+}
+
+thread_local! {
+    // The account has no destructor, because SQLite may free memory while the thread's destructors run. Its reservation
+    // is empty outside a scope.
+    static ACCOUNT: ManuallyDrop<MemoryAccount> = const {
+        ManuallyDrop::new(MemoryAccount {
+            used: Cell::new(0),
+            granted: Cell::new(i64::MAX),
+            write_bytes_max: Cell::new(None),
+            reservation: RefCell::new(Reservation::new(Share::Results)),
+            denial: Cell::new(None),
+        })
+    };
+}
+
+/// Limits the memory that SQLite allocates on this thread until the scope is dropped.
+///
+/// | Statement | Condition | Consequence |
+/// | --- | --- | --- |
+/// | read | [`Share::Results`] is exhausted, or the backstop cancels the read | the read fails |
+/// | write | exceeds its own limit | the leader discards the write; a follower pauses applying entries (invariant D4) |
+///
+/// A write is counted toward [`Share::Apply`], but the state of the pool never makes it fail.
+pub(crate) struct MemoryScope(());
+
+impl MemoryScope {
+    /// Starts tracking the memory of a read.
+    pub(crate) fn for_read() -> Self {
+        Self::begin(Share::Results, None)
+    }
+
+    /// Starts tracking the memory of a write. If the write needs more than `bytes_max` bytes, resource exhaustion is
+    /// recorded.
+    pub(crate) fn for_write(bytes_max: i64) -> Self {
+        Self::begin(Share::Apply, Some(bytes_max))
+    }
+
+    fn begin(share: Share, write_bytes_max: Option<i64>) -> Self {
+        ACCOUNT.with(|account| {
+            account.used.set(0);
+            account.granted.set(STEP_BYTES.min(write_bytes_max.unwrap_or(i64::MAX)));
+            account.write_bytes_max.set(write_bytes_max);
+            account.reservation.replace(Reservation::new(share));
+            account.denial.set(None);
+        });
+        Self(())
+    }
+
+    /// Returns the bytes allocated minus the bytes freed in this scope.
+    pub(crate) fn used(&self) -> i64 {
+        ACCOUNT.with(|account| account.used.get())
+    }
+}
+
+impl Drop for MemoryScope {
+    fn drop(&mut self) {
+        let reservation = ACCOUNT.with(|account| {
+            account.granted.set(i64::MAX);
+            account.reservation.replace(Reservation::new(Share::Results))
+        });
+        if reservation.bytes() > RELEASE_ABOVE_BYTES {
+            memory::release_free_memory();
+        }
+    }
+}
+
+impl MemoryAccount {
+    /// Tries to raise `granted` so that it covers `used` bytes.
+    #[cold]
+    fn request_more_memory(&self, used: i64) -> bool {
+        let mut reservation = self.reservation.borrow_mut();
+        let granted = used + STEP_BYTES;
+        match self.write_bytes_max.get() {
+            Some(bytes_max) if used > bytes_max => {
+                record_limit_exceeded("write", bytes_max);
+                return false;
+            }
+            Some(bytes_max) => {
+                reservation.resize(used as usize);
+                self.granted.set(granted.min(bytes_max));
+            }
+            None => {
+                // The page cache is paid for by `Share::Caches`. With the steps that are also free, an ordinary query
+                // works even while large queries occupy their whole share.
+                let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * STEP_BYTES as usize;
+                if let Err(denial) = reservation.try_resize((granted as usize).saturating_sub(free_bytes)) {
+                    self.denial.set(Some(denial));
+                    return false;
+                }
+                self.granted.set(granted);
+            }
+        }
+        true
+    }
+}
+
+fn record_limit_exceeded(what: &str, bytes_max: i64) {
+    let megabytes = bytes_max >> 20;
+    disk::record_failure(LocalFailure {
+        operation: disk::MEMORY_LIMIT_OPERATION,
+        path: None,
+        message: format!("the {what} needs more than {megabytes} MB of memory, which is the limit for a {what}"),
+        is_resource_exhausted: true,
+    });
+}
+
+/// Accounts for an allocation of `bytes`, or returns false if it would exceed this thread's limit.
+pub(crate) fn try_charge_memory(bytes: usize) -> bool {
+    ACCOUNT.with(|account| {
+        let used = account.used.get().wrapping_add(bytes as i64);
+        if used > account.granted.get() && !account.request_more_memory(used) {
+            return false;
+        }
+        account.used.set(used);
+        true
+    })
+}
+
+/// Records that an allocation of `bytes` was freed.
+pub(crate) fn record_free(bytes: usize) {
+    ACCOUNT.with(|account| account.used.set(account.used.get().wrapping_sub(bytes as i64)));
+}
+
+/// Charges `bytes` bytes of result rows, which are buffered outside SQLite, to the current read. Returns false if they
+/// do not fit. For a write, this does nothing and returns true.
+pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
+    ACCOUNT.with(|account| account.write_bytes_max.get().is_some()) || try_charge_memory(bytes as usize)
+}
+
+/// Returns whether the backstop has canceled the read on this thread. If so, [`take_memory_error`] returns the error.
+pub(crate) fn is_read_canceled() -> bool {
+    ACCOUNT.with(|account| {
+        let checked = account.reservation.borrow().check_canceled();
+        checked.inspect_err(|denial| account.denial.set(Some(*denial))).is_err()
+    })
+}
+
+/// Returns the error message if the current read was denied memory, and forgets the denial.
+pub(crate) fn take_memory_error() -> Option<String> {
+    let denial = ACCOUNT.with(|account| account.denial.take());
+    denial.map(|denial| denial.to_string())
+}
+
+/// Returns [`Error::Busy`] if the current read was denied memory, and `error` otherwise. Use this when a connection
+/// fails to open.
+pub(crate) fn busy_if_out_of_memory(error: Error) -> Error {
+    take_memory_error().map_or(error, |_| Error::Busy)
+}
+
+/// Returns whether this node has enough memory for a schema that occupies `bytes` after the current write. If not,
+/// records resource exhaustion.
+///
+/// The token limit in `complexity::check_schema_size` is not enough, because a short index definition can cover
+/// thousands of columns. The schema may use only a third of the memory limit for a write, because integrity checks,
+/// backups and readers need their own copies.
+pub(crate) fn check_schema_memory(bytes: usize) -> bool {
+    let bytes_max = ACCOUNT.with(|account| account.write_bytes_max.get().map(|bytes_max| bytes_max / 3));
+    let exceeded = bytes_max.filter(|bytes_max| bytes as i64 > *bytes_max);
+    exceeded
+        .inspect(|bytes_max| record_limit_exceeded("schema", *bytes_max))
+        .is_none()
+}
