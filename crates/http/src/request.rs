@@ -30,7 +30,7 @@ use crate::ApiState;
 use crate::connection_limits::{BusyGuard, PROGRESS_BYTES};
 use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
 use crate::json::results::ResponseStyle;
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 
 #[cfg(test)]
 mod tests {

@@ -49,7 +49,10 @@ fn row_with_the_same_key_is_reported_as_changed() {
 fn query_error_is_reported_once() {
     let failed = Err("no such table: t".to_owned());
     let message = make_diff_message(&make_result("", &[]), &failed);
-    assert_eq!(String::from_utf8(message).unwrap(), r#"{"error":"no such table: t"}"#);
+    assert_eq!(
+        String::from_utf8(message.to_vec()).unwrap(),
+        r#"{"error":"no such table: t"}"#
+    );
     assert!(make_diff_message(&failed, &failed).is_empty());
     let again = make_diff_message(&failed, &make_result("", &[(1, "a")]));
     assert_eq!(again, make_full_result_message(&make_result("", &[(1, "a")])));

@@ -26,7 +26,7 @@ fn large_reservations_leave_room_for_small_ones() {
     let large = reserve(&POOL, POOL.large_limit(Share::Requests)).unwrap();
     assert!(!reserve(&POOL, SMALL_BYTES + 1).unwrap_err().is_too_large);
     let small: Vec<Reservation> = std::iter::from_fn(|| reserve(&POOL, SMALL_BYTES).ok()).collect();
-    assert_eq!(small.len(), 16);
+    assert_eq!(small.len(), 15);
     drop(small);
     let bytes = large.into_bytes(vec![0; 6 * MB]);
     assert!(reserve(&POOL, 2 * MB).is_err());

@@ -2,7 +2,6 @@
 
 use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
 use command::request::{Cell, Value};
-use service::changes::ChangeSelection;
 
 use super::{ChangeView, FeedEncoder, PartCounter};
 use crate::json::writer::{JsonWriter, Pretty};

@@ -234,7 +234,7 @@ fn schema_exceeding_node_memory_is_a_retryable_failure() {
         panic!("the second table was created");
     };
     assert!(
-        error.is_retryable() && error.to_string().contains("the new schema needs"),
+        error.is_retryable() && error.to_string().contains("the schema needs"),
         "{error}"
     );
     db.writer.rollback().unwrap();
