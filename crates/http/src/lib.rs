@@ -44,7 +44,7 @@ use crate::live::LiveQueries;
 mod tests;
 
 /// The ALPN protocols advertised in the TLS handshake, in order of preference.
-const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
+pub const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
 
 /// Configuration of the HTTP API.
 #[derive(Clone, Debug)]

@@ -400,7 +400,7 @@ impl Listeners {
             .http
             .tls
             .as_ref()
-            .map(|tls| tls.create_acceptor(server::ALPN_PROTOCOLS));
+            .map(|tls| tls.create_acceptor(http::ALPN_PROTOCOLS));
         let https = https.transpose().map_err(could_not("configure TLS for the HTTP API"))?;
         let node_tls = config.cluster.tls.as_ref();
         let node_tls = node_tls.map(|tls| tls.create_inter_node_tls(&config.cluster.peer_verification));
