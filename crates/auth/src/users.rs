@@ -26,6 +26,7 @@ use std::time::Duration;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use chrono::{NaiveDate, Utc};
 use ring::digest::{SHA256, digest};
 use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -33,7 +34,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
 
-use crate::audit::{parse_date, today};
 use crate::{Credentials, Permissions};
 
 #[cfg(test)]
@@ -52,10 +52,6 @@ const KNOWN_FIELDS: [&str; 7] = [
     "perms",
     "tables",
 ];
-
-/// An unknown field is treated as a typo if its Jaro-Winkler similarity to a known field is at least this high. Likely
-/// mistakes such as "expiration" score 0.84 or more, and annotations such as "usage" score 0.75 or less.
-const TYPO_SIMILARITY_MIN: f64 = 0.8;
 
 /// Delay before a client's invalid credentials are rejected. After a wrong password, other passwords from the same
 /// address are not checked until this delay has elapsed, except for the cached passwords of other users.
@@ -125,13 +121,13 @@ impl PartialEq for StoredPassword {
 
 struct Token {
     grant: Grant,
-    /// The last day on which the token is valid, in days since the Unix epoch, or `None` if the token never expires.
-    last_day: Option<u64>,
+    /// The last day on which the token is valid, in UTC, or `None` if the token never expires.
+    last_day: Option<NaiveDate>,
 }
 
 impl Token {
     fn is_current(&self) -> bool {
-        self.last_day.is_none_or(|last| today() <= last)
+        self.last_day.is_none_or(|last| Utc::now().date_naive() <= last)
     }
 }
 
@@ -321,7 +317,9 @@ impl Users {
                 ));
             }
             let last_day = entry.expires.map(|date| {
-                parse_date(&date)
+                date.parse()
+                    .ok()
+                    .filter(|day: &NaiveDate| day.to_string() == date)
                     .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
             });
             let last_day = last_day.transpose()?;
@@ -425,11 +423,7 @@ impl Entry {
     /// Rejects unknown fields that look like typos.
     fn reject_mistyped_fields(&self) -> Result<(), String> {
         for field in self.others.keys() {
-            let scores = KNOWN_FIELDS.map(|known| (strsim::jaro_winkler(&field.to_lowercase(), known), known));
-            let (similarity, known) = scores
-                .into_iter()
-                .fold((0.0, ""), |best, one| if one.0 > best.0 { one } else { best });
-            if similarity >= TYPO_SIMILARITY_MIN {
+            if let Some(known) = common::closest_match(field, KNOWN_FIELDS) {
                 return Err(format!(
                     "user \"{}\" has unknown field \"{field}\"; did you mean \"{known}\"?",
                     self.name()

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
-use http::duration;
+use common::duration;
 use store::node::is_data_directory;
 
 use self::FlagType::{Bool, Duration, Int, Text, Uint};
@@ -157,6 +157,10 @@ impl ParsedArgs {
             return value.clone();
         }
         match Flag::from_name(name) {
+            // Port 0 makes the operating system choose a free port.
+            _ if matches!(name, "http-addr" | "raft-addr") && self.bool("ephemeral") => {
+                FlagValue::Text("127.0.0.1:0".to_owned())
+            }
             Some(flag) => default_value(flag),
             None => unreachable!("-{name} is not in the flag table"),
         }
@@ -172,28 +176,17 @@ pub fn default_value(flag: &Flag) -> FlagValue {
 }
 
 fn find_flag(name: &str) -> Result<&'static Flag, FlagError> {
-    match ALL_FLAGS.iter().find(|flag| flag.name == name) {
+    match Flag::from_name(name) {
         Some(flag) => Ok(flag),
         None if name == "h" || name == "help" => Err(FlagError::Help),
         None => {
-            let suggestion = most_similar_flag(name).map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
+            let closest = common::closest_match(name, ALL_FLAGS.iter().map(|flag| flag.name));
+            let suggestion = closest.map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
             Err(FlagError::Usage(format!(
                 "flag provided but not defined: -{name}{suggestion}"
             )))
         }
     }
-}
-
-/// Returns the name of the flag with the smallest edit distance to `name`, or `None` if no flag is similar enough to
-/// suggest.
-fn most_similar_flag(name: &str) -> Option<&'static str> {
-    const SIMILARITY_MIN: f64 = 0.6;
-    let scored = ALL_FLAGS
-        .iter()
-        .map(|flag| (strsim::normalized_damerau_levenshtein(name, flag.name), flag.name));
-    let best = scored.max_by(|one, other| one.0.total_cmp(&other.0));
-    best.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
-        .map(|(_, flag)| flag)
 }
 
 fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
@@ -341,6 +334,8 @@ pub const HELP_SECTIONS: &[(&str, &str)] = &[
 pub const ALL_FLAGS: &[Flag] = &[
     // General, HTTP and security.
     supported_flag("version", Bool, "false", "print the version and exit"),
+    supported_flag("ephemeral", Bool, "false", "run a throwaway node for tests: use a temporary data directory and free ports, print the URL when the node is \
+         ready, and delete all data on SIGTERM or SIGINT (see docs/guides/testing.md)"),
     supported_flag("node-id", Text, "", "unique, permanent ID of this node; defaults to the advertised Raft address"),
     supported_flag("http-addr", Text, "localhost:4001", "HTTP API bind address"),
     supported_flag("http-adv-addr", Text, "", "HTTP API address that this node advertises to clients and other nodes; defaults to -http-addr"),
@@ -458,6 +453,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     flag_with_support("otlp-key", Text, "", "path to the private key for -otlp-cert", OTLP_IGNORED),
     flag_with_support("cpu-profile", Text, "", "path to write a CPU profile to", PROFILING_UNSUPPORTED),
     flag_with_support("mem-profile", Text, "", "path to write a memory profile to", PROFILING_UNSUPPORTED),
+    supported_flag("memory-limit", Uint, "0", "memory that this node may use in bytes; 0 uses the cgroup limit or the machine's memory, whichever is lower"),
     flag_with_support("trace-profile", Text, "", "path to write an execution trace to", PROFILING_UNSUPPORTED),
 ];
 
@@ -487,6 +483,7 @@ If the data directory has the same name as a subcommand, write it as a path, e.g
 
 Examples:
   quorlited data                                     start a single node on http://localhost:4001
+  quorlited -ephemeral                               start a throwaway node for tests, and print its URL
   quorlited -node-id n2 -http-addr host2:4001 -raft-addr host2:4002 -join host1:4002 data
                                                      add a node to the cluster that host1 belongs to
 ";

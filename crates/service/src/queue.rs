@@ -2,9 +2,9 @@
 //! the batches.
 //!
 //! ```text
-//!  request ─► reserve memory ─► parse ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
-//!                   │ exhausted                │ queue full
-//!                   ▼ 503                      ▼ wait
+//!  request ─► parse ─► reserve memory ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
+//!                            │ exhausted       │ queue full
+//!                            ▼ 503             ▼ wait
 //! ```
 //!
 //! Queuing trades durability for throughput. A queued write exists only in this node's memory until its batch is
@@ -14,7 +14,7 @@
 //! Invariants:
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
-//! * Memory for a request is reserved before its body is read, and released when its batch finishes (invariant D12).
+//! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,8 +25,9 @@ use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
+use memory::{Reservation, Share};
 use store::error::WriteOutcome;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{debug, error, warn};
 
@@ -35,20 +36,14 @@ use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::operation::{ForwardedRequest, Operation, SqlRequest};
 use crate::{Caller, Service, ServiceInner, sql};
 
-/// Maximum memory in bytes that can be reserved by requests that are queued or waiting for a free slot in the queue. A
-/// request that would exceed this limit is rejected immediately.
-const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
+#[cfg(test)]
+mod tests;
 
-/// Bytes counted against the queue's memory limit for each request, in addition to the size of its body.
-const REQUEST_OVERHEAD_BYTES: usize = 512;
-
-/// Maximum body size of a queued write. The write must fit in one log entry, and the entry can be up to three times as
-/// large as the request body.
+/// Maximum size of a queued write, including [`Statement::overhead_bytes`]. The write must fit in one log entry.
 pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Maximum total body size of a batch. It is a quarter of the queue's memory limit, so clients can keep queuing while a
-/// batch is in flight.
-const BATCH_BYTES_MAX: usize = QUEUE_BYTES_MAX / 4;
+/// Maximum total size of the requests in a batch.
+const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX;
 
 /// A request larger than this many bytes is not batched with other requests. It gains nothing from batching, and
 /// would delay the other requests.
@@ -60,6 +55,13 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay between attempts to send a batch.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
+/// [`RETRY_DELAY`] and doubles, so the request is dropped only if the shortage lasts for 25 seconds.
+const RESOURCE_RETRIES_MAX: u32 = 8;
+
+/// Number of retries after a request has exceeded its timeout. Each retry blocks all other writes for a whole timeout.
+const TIMEOUT_RETRIES_MAX: u32 = 1;
+
 /// A node's write queue.
 pub struct WriteQueue {
     /// The queue's configuration.
@@ -69,8 +71,6 @@ pub struct WriteQueue {
     last_sequence: Mutex<u64>,
     /// The sequence number of the last request in the most recently finished batch; 0 before the first batch finishes.
     flushed_sequence: AtomicU64,
-    /// Limits the queue's memory use, with one permit per byte.
-    memory_semaphore: Arc<Semaphore>,
     /// Wakes the flusher when a batch is full or the queue is draining.
     batch_ready: Notify,
     /// Whether the queue is draining, in which case partial batches are flushed immediately.
@@ -104,7 +104,6 @@ impl WriteQueue {
             tx,
             last_sequence: Mutex::new(u64::try_from(since_epoch.as_nanos()).unwrap_or_default()),
             flushed_sequence: AtomicU64::new(0),
-            memory_semaphore: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
             batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
             counters,
@@ -112,27 +111,17 @@ impl WriteQueue {
         (queue, rx)
     }
 
-    /// Reserves queue memory for a request whose body is `bytes` bytes long. Returns `None` if the reservation would
-    /// exceed the queue's memory limit.
-    pub fn try_reserve(&self, bytes: usize) -> Option<QueueMemoryPermit> {
-        let cost = u32::try_from(bytes + REQUEST_OVERHEAD_BYTES).ok()?;
-        Arc::clone(&self.memory_semaphore)
-            .try_acquire_many_owned(cost)
-            .ok()
-            .map(QueueMemoryPermit)
-    }
-
-    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. Returns `None` if
-    /// the [`QueueFlusher`] task has stopped.
+    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is their
+    /// reservation from [`Share::QueuedWrites`]. Returns `None` if the [`QueueFlusher`] task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
         statements: Vec<Statement>,
-        permit: QueueMemoryPermit,
+        memory: Reservation,
     ) -> Option<QueuedWrite> {
         let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
-        let bytes = permit.0.num_permits();
+        let bytes = memory.bytes();
         increment(&self.counters.queue.objects_rx);
         add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
         let queued_at = Instant::now();
@@ -147,7 +136,7 @@ impl WriteQueue {
                 queued_at,
                 bytes,
                 done: done_tx,
-                permit,
+                memory,
             });
             *sequence
         };
@@ -162,14 +151,9 @@ impl WriteQueue {
     /// batches immediately instead of waiting for them to fill.
     pub async fn drain(&self) {
         self.is_draining.store(true, Ordering::Release);
-        let permit = Arc::clone(&self.memory_semaphore)
-            .acquire_many_owned(REQUEST_OVERHEAD_BYTES as u32)
-            .await;
-        let Ok(permit) = permit.map(QueueMemoryPermit) else {
-            return;
-        };
+        let memory = Reservation::new(Share::QueuedWrites);
         // Queue an empty request as a marker. It completes only after all requests that were queued before it.
-        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), permit).await {
+        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), memory).await {
             // An error means that the flusher has stopped, so there is nothing to wait for.
             queued.done.await.ok();
         }
@@ -186,22 +170,12 @@ impl WriteQueue {
         self.tx.max_capacity() - self.tx.capacity()
     }
 
-    /// Returns the number of bytes that requests have currently reserved, including the fixed overhead for each
-    /// request.
-    pub fn reserved_bytes(&self) -> usize {
-        QUEUE_BYTES_MAX - self.memory_semaphore.available_permits()
-    }
-
     /// Returns the number of requests in a full batch. The configured size is capped at the queue's capacity, because a
     /// larger batch could never fill.
     fn batch_size(&self) -> usize {
         self.options.batch_size.clamp(1, self.tx.max_capacity())
     }
 }
-
-/// A memory reservation for one request, released when dropped.
-#[derive(Debug)]
-pub struct QueueMemoryPermit(OwnedSemaphorePermit);
 
 /// A handle to a queued request.
 pub struct QueuedWrite {
@@ -235,7 +209,7 @@ pub(crate) struct QueuedRequest {
     queued_at: Instant,
     bytes: usize,
     done: oneshot::Sender<QueueResult>,
-    permit: QueueMemoryPermit,
+    memory: Reservation,
 }
 
 impl QueuedRequest {
@@ -257,7 +231,7 @@ impl QueuedRequest {
 ///                   ▲     ├─ not appended: wait, use a new key ──┐
 ///                   └─────┼─ unknown: wait, keep the same key ───┘
 ///                         ├─ rejected: give up ────────────────────────► notify waiters
-///                         └─ timeout, out of resources or crash ───────► send each request separately
+///                         └─ timeout, out of resources or crash ───────► retry each request separately
 /// ```
 ///
 /// Invariants:
@@ -347,17 +321,18 @@ async fn flush_batch(service: &Service, batch: Batch) {
     let mut finished = Vec::with_capacity(count);
     match propose_batch(service, batch.statements, &batch.identity).await {
         // The leader has discarded the whole batch because of one request. Drop only that request.
-        Err((_, statements)) if count > 1 => {
-            let mut statements = statements.into_iter();
+        Err(discarded) if count > 1 => {
+            let mut statements = discarded.statements.into_iter();
             for request in batch.requests {
                 let own = statements.by_ref().take(request.statement_count).collect();
-                let result = propose_batch(service, own, &batch.identity).await;
-                let result = result.unwrap_or_else(|(failure, _)| failure);
+                let attempt = propose_batch(service, own, &batch.identity).await;
+                let result = retry_while_discarded(service, attempt, &batch.identity).await;
                 count_result(counters, &result, std::slice::from_ref(&request));
                 finished.push((request, result));
             }
         }
-        Ok(result) | Err((result, _)) => {
+        attempt => {
+            let result = retry_while_discarded(service, attempt, &batch.identity).await;
             count_result(counters, &result, &batch.requests);
             finished.extend(batch.requests.into_iter().map(|request| (request, result.clone())));
         }
@@ -370,6 +345,40 @@ async fn flush_batch(service: &Service, batch: Batch) {
     for (request, result) in finished {
         // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
         request.done.send(result).ok();
+    }
+}
+
+/// Statements that the leader has discarded instead of proposing them. No attempt has taken effect.
+struct Discarded {
+    error: Error,
+    statements: Vec<Statement>,
+}
+
+/// Returns the result of `attempt`, after retrying a single request that the leader has discarded.
+///
+/// The request has already been acknowledged, and the leader's condition may be to blame, e.g. a backup that briefly
+/// fills the disk. The number of retries is limited, because a request that can never succeed would block the queue.
+async fn retry_while_discarded(
+    service: &Service,
+    mut attempt: Result<QueueResult, Discarded>,
+    identity: &CallerIdentity,
+) -> QueueResult {
+    let (mut resource_retries, mut timeout_retries) = (0, 0);
+    loop {
+        let Discarded { error, statements } = match attempt {
+            Ok(result) => return result,
+            Err(discarded) => discarded,
+        };
+        let retries = match error.kind() {
+            FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
+            FailureKind::WriteTimeout if timeout_retries < TIMEOUT_RETRIES_MAX => &mut timeout_retries,
+            // The request was canceled, is too large, has already crashed two processes, or has no retries left.
+            _ => return to_failure(&error, NOT_APPENDED),
+        };
+        record_retry(service, &error);
+        tokio::time::sleep(RETRY_DELAY * (1 << *retries)).await;
+        *retries += 1;
+        attempt = propose_batch(service, statements, identity).await;
     }
 }
 
@@ -392,13 +401,12 @@ fn count_result(counters: &ServiceCounters, result: &QueueResult, requests: &[Ba
 ///
 /// # Errors
 ///
-/// If the leader has discarded the batch because of its statements, and no attempt has taken effect, returns the
-/// failure and the statements.
+/// Returns the statements if the leader has discarded them.
 async fn propose_batch(
     service: &Service,
     statements: Vec<Statement>,
     identity: &CallerIdentity,
-) -> Result<QueueResult, (QueueResult, Vec<Statement>)> {
+) -> Result<QueueResult, Discarded> {
     if statements.is_empty() {
         return Ok(QueueResult::Applied(0));
     }
@@ -415,7 +423,8 @@ async fn propose_batch(
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
-    let mut may_be_aborted = false;
+    // Why the leader discarded an attempt, if this node has since tried to abort the key.
+    let mut abort_cause: Option<Error> = None;
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
         // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
@@ -431,25 +440,29 @@ async fn propose_batch(
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
-        if may_be_aborted && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
+        if abort_cause.is_some() && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
         }
-        if reply.as_ref().is_ok_and(sql::is_aborted) {
-            reply = Err(Error::new(
-                FailureKind::WriteDiscarded,
-                "the leader discarded the write",
-            ));
+        if let Some(cause) = abort_cause
+            .as_ref()
+            .filter(|_| reply.as_ref().is_ok_and(sql::is_aborted))
+        {
+            reply = Err(cause.clone());
         }
         if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
-            && matches!(error.kind(), FailureKind::WriteTimeout | FailureKind::WriteDiscarded)
+            && (error.is_discarded_write() || error.kind() == FailureKind::TooLarge)
         {
-            may_be_aborted = unknown_outcome_error.is_some();
-            let earlier_reply = match sql.key.clone().filter(|_| may_be_aborted) {
+            let error = error.clone();
+            abort_cause = unknown_outcome_error.as_ref().map(|_| error.clone());
+            let earlier_reply = match sql.key.clone().filter(|_| abort_cause.is_some()) {
                 Some(key) => service.resolve_write(&caller, key).await.transpose(),
                 None => None,
             };
-            reply = earlier_reply.ok_or_else(|| (to_failure(error, NOT_APPENDED), mem::take(&mut sql.statements)))?;
+            reply = earlier_reply.ok_or_else(|| Discarded {
+                error,
+                statements: mem::take(&mut sql.statements),
+            })?;
         }
         let error = match reply.and_then(reply_to_batch_result) {
             Ok(result) => return Ok(result),
@@ -534,7 +547,7 @@ struct Batch {
 struct BatchedRequest {
     statement_count: usize,
     done: oneshot::Sender<QueueResult>,
-    _permit: QueueMemoryPermit,
+    _memory: Reservation,
 }
 
 impl Batch {
@@ -552,7 +565,7 @@ impl Batch {
         self.requests.push(BatchedRequest {
             statement_count: item.statements.len(),
             done: item.done,
-            _permit: item.permit,
+            _memory: item.memory,
         });
         if self.statements.is_empty() {
             self.statements = item.statements;

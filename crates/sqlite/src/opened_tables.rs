@@ -29,6 +29,11 @@ const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AN
 const SELECT_VIRTUAL_TABLES_AND_VIEWS: &str = "SELECT type='view', name, iif(type='view', name, sql) \
      FROM main.sqlite_schema WHERE type IN ('table', 'view') AND ifnull(rootpage, 0)=0";
 
+/// The root page of the schema table, in every database.
+const SCHEMA_ROOT_PAGE: i64 = 1;
+/// The position of `rootpage` among the columns of the schema table.
+const ROOT_PAGE_COLUMN: i64 = 3;
+
 /// The names of selected tables, by the way in which bytecode refers to them. Valid until the connection reloads its
 /// schema.
 #[derive(Default)]
@@ -50,12 +55,16 @@ pub(crate) struct OpenedTables {
     pub(crate) names: BTreeSet<String>,
     /// Whether the statement opens a virtual table that is not among the [`TableNames`].
     pub(crate) has_other_virtual_table: bool,
+    /// Whether the statement uses the value of `sqlite_schema.rootpage`. `EXISTS (SELECT * FROM sqlite_schema)` names
+    /// that column but does not use it.
+    pub(crate) reads_root_pages: bool,
 }
 
 impl OpenedTables {
     fn extend(&mut self, other: &Self) {
         self.names.extend(other.names.iter().cloned());
         self.has_other_virtual_table |= other.has_other_virtual_table;
+        self.reads_root_pages |= other.reads_root_pages;
     }
 }
 
@@ -150,36 +159,42 @@ impl TableNames {
     /// Returns the tables that `statement` and its triggers open for reading.
     pub(crate) fn opened_by(&self, statement: &mut CachedStatement<'_>) -> Result<OpenedTables, SqlError> {
         let mut opened = OpenedTables::default();
-        // The columns are the address, the opcode and the operands P1 to P4. P3 is 0 for the main database.
-        statement.for_each_instruction(|instruction| match instruction {
-            [
+        let mut schema_cursors = BTreeSet::new();
+        statement.for_each_instruction(|instruction| {
+            // The columns are the address, the opcode and the operands P1 to P4.
+            let &[
                 _,
-                CellRef::Text(b"OpenRead" | b"ReopenIdx"),
-                _,
-                CellRef::Integer(root_page),
-                CellRef::Integer(0),
+                CellRef::Text(opcode),
+                CellRef::Integer(p1),
+                CellRef::Integer(p2),
+                CellRef::Integer(p3),
+                p4,
                 ..,
-            ] => {
-                opened.names.extend(self.by_root_page.get(root_page).cloned());
-            }
-            [
-                _,
-                CellRef::Text(opcode @ (b"VOpen" | b"VUpdate")),
-                _,
-                _,
-                _,
-                CellRef::Text(address),
-                ..,
-            ] => {
-                if self.view_readers.contains(*address) {
-                    opened.extend(&self.opened_through_views);
+            ] = instruction
+            else {
+                return;
+            };
+            match (opcode, p4) {
+                // P1 is the cursor, P2 is the root page, and P3 is 0 for the main database.
+                (b"OpenRead" | b"ReopenIdx", _) => {
+                    schema_cursors.extend((p2 == SCHEMA_ROOT_PAGE).then_some(p1));
+                    let name = self.by_root_page.get(&p2).filter(|_| p3 == 0);
+                    opened.names.extend(name.cloned());
                 }
-                match self.by_address.get(*address) {
-                    Some(name) => drop(opened.names.insert(name.clone())),
-                    None => opened.has_other_virtual_table |= *opcode == b"VOpen",
+                (b"Column", _) => opened.reads_root_pages |= p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1),
+                // A trigger's program follows, which numbers its cursors separately.
+                (b"Init", _) => schema_cursors.clear(),
+                (b"VOpen" | b"VUpdate", CellRef::Text(address)) => {
+                    if self.view_readers.contains(address) {
+                        opened.extend(&self.opened_through_views);
+                    }
+                    match self.by_address.get(address) {
+                        Some(name) => drop(opened.names.insert(name.clone())),
+                        None => opened.has_other_virtual_table |= opcode == b"VOpen",
+                    }
                 }
+                _ => {}
             }
-            _ => {}
         })?;
         Ok(opened)
     }

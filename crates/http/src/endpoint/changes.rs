@@ -12,22 +12,22 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
+use memory::{OutputBuffer, Share};
 use service::changes::{ChangeItem, ChangeReader, EventId};
-use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
+use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, Ticket,
-    TruncatedBody,
+    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, Ticket, TruncatedBody,
 };
 use tokio::time::Instant;
 
 use crate::ApiState;
-use crate::endpoint::{GET, GET_POST, POST, sql};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, GET_POST, POST, json_route, sql};
+use crate::failure;
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
-use crate::live::Subscription;
+use crate::live::{MessageSource, Subscription};
 use crate::request::ApiRequest;
-use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route};
+use crate::response::ApiResponse;
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -50,9 +50,6 @@ const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a stream waits after a change arrives before it sends messages. The delay batches changes, so that a client
 /// is not woken for every single write.
 const BATCH_DELAY: Duration = Duration::from_millis(5);
-
-/// Once this many bytes of messages are ready, the stream sends them without reading further changes.
-const CHUNK_BYTES: usize = 64 * 1024;
 
 /// A stream yields to other streams after reading this many bytes of changes, even if the changes produced no messages.
 const TIME_SLICE_BYTES: u64 = 1024 * 1024;
@@ -82,7 +79,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
-        Err(error) => return response::operation_error(request, "", &error),
+        Err(error) => return failure::operation_error(request, "", &error),
     };
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_owned());
@@ -105,10 +102,18 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     let key = request.params.text("key").unwrap_or_default().into_owned();
-    match Subscription::subscribe(&request.state, &request.caller, read, &key).await {
+    match Subscription::subscribe(
+        request.service(),
+        &request.state.live_queries,
+        &request.caller,
+        read,
+        &key,
+    )
+    .await
+    {
         Ok(subscription) => make_streaming_response(request, subscription),
         Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 
@@ -117,7 +122,7 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
     let ttl = request
         .params
         .text("ttl")
-        .map_or(Some(TICKET_TTL_DEFAULT), |ttl| service::duration::parse(&ttl));
+        .map_or(Some(TICKET_TTL_DEFAULT), |ttl| common::duration::parse(&ttl));
     let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
     };
@@ -131,7 +136,7 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
             let issued = serde_json::json!({"ticket": ticket, "expires_in": ttl.as_secs()});
             ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
         }
-        Err(denied) => response::access_denied(denied),
+        Err(denied) => failure::access_denied(denied),
     }
 }
 
@@ -182,24 +187,6 @@ fn make_reconnect_response() -> ApiResponse {
     }
 }
 
-/// A source of messages for one client.
-pub(crate) trait MessageSource: Send + 'static {
-    /// Waits for the next messages. This method is cancel safe.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error message, which is sent to the client before the stream ends.
-    fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
-
-    /// Returns the position from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<EventId>;
-
-    /// Restricts future messages to what `identity` may read.
-    ///
-    /// Returns false if the source cannot apply the restriction, in which case the stream must end.
-    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
-}
-
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
@@ -217,10 +204,13 @@ impl ChangeSource {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
         while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
-            let mut memory = MemoryReservation::default();
-            let more = match self.reader.read_next(&self.feed.view, &mut memory) {
-                Ok(Some(ChangeItem::Group(group))) => self.feed.encode_group(&group),
-                Ok(Some(ChangeItem::Gap { from, to })) => vec![self.feed.encode_gap(from, to)],
+            let selection = Arc::clone(&self.feed.view);
+            let encode = |item| match item {
+                ChangeItem::Group(group) => self.feed.encode_group(&group),
+                ChangeItem::Gap { from, to } => Ok(vec![self.feed.encode_gap(from, to)]),
+            };
+            let more = match self.reader.encode_next(&*selection, encode) {
+                Ok(Some(more)) => more,
                 Ok(None) => break,
                 // Deliver the messages that precede the error first.
                 Err(_) if !messages.is_empty() => break,
@@ -267,7 +257,7 @@ impl MessageSource for ChangeSource {
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
         let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
-        self.feed.view = ChangeView {
+        self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),
             includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
@@ -275,7 +265,7 @@ impl MessageSource for ChangeSource {
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,
-        };
+        });
         true
     }
 }
@@ -295,7 +285,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (chunk, continues) = open.next_chunk().await?;
-        let chunk: Result<Bytes, TruncatedBody> = Ok(service::into_reserved_bytes(chunk));
+        let chunk: Result<Bytes, TruncatedBody> = Ok(chunk);
         Some((chunk, continues.then_some(open)))
     });
     let mut headers = HeaderMap::new();
@@ -328,10 +318,10 @@ struct OpenStream<S> {
 
 impl<S: MessageSource> OpenStream<S> {
     /// Returns the next chunk and whether the stream continues after it, or `None` when the node is stopping.
-    async fn next_chunk(&mut self) -> Option<(Vec<u8>, bool)> {
+    async fn next_chunk(&mut self) -> Option<(Bytes, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
             // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
-            return Some((self.render_heartbeat(), true));
+            return Some((self.render_heartbeat().into(), true));
         }
         let mut stopping = self.state.subscribe_to_stop();
         let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
@@ -352,7 +342,7 @@ impl<S: MessageSource> OpenStream<S> {
                 _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
             }
             if Instant::now() >= next_heartbeat {
-                return Some((self.render_heartbeat(), true));
+                return Some((self.render_heartbeat().into(), true));
             }
         }
     }
@@ -382,18 +372,20 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    /// Formats messages for sending, or fails if the formatted chunk does not fit in the node's read memory limit.
+    /// Formats messages for sending, or fails if the formatted chunk does not fit in memory.
     /// Without this check, many stalled clients could each keep a large chunk in memory.
-    fn try_render(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
+    fn try_render(&self, messages: &[FeedMessage]) -> Result<Bytes, String> {
         let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
         // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
         // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
-        let chunk = run_cpu_bound(bytes / 100, || self.render(messages));
-        MemoryReservation::default().try_set(chunk.len()).map(|()| chunk)
+        let mut chunk = OutputBuffer::new(Share::Results, CHUNK_BYTES.min(bytes as usize + 64));
+        chunk.begin_attempt();
+        run_cpu_bound(bytes / 100, || self.render(messages, &mut chunk));
+        chunk.end_attempt().map_err(|denial| denial.to_string())?;
+        Ok(chunk.take())
     }
 
-    fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 64).sum());
+    fn render(&self, messages: &[FeedMessage], bytes: &mut OutputBuffer) {
         let position = self.source.position();
         for message in messages {
             let id = position
@@ -410,7 +402,6 @@ impl<S: MessageSource> OpenStream<S> {
             bytes.extend_from_slice(json);
             bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
-        bytes
     }
 
     /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
@@ -424,11 +415,13 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    fn render_error(&self, error: &str) -> Vec<u8> {
-        let json = serde_json::json!({ "error": error }).to_string().into_bytes();
-        self.render(&[FeedMessage {
-            json,
+    fn render_error(&self, error: &str) -> Bytes {
+        let message = FeedMessage {
+            json: serde_json::json!({ "error": error }).to_string().into(),
             resumes_after: None,
-        }])
+        };
+        let mut chunk = OutputBuffer::default();
+        self.render(&[message], &mut chunk);
+        chunk.take()
     }
 }

@@ -9,30 +9,28 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use command::error::SqlError;
-use command::request::{RequestKind, Statement, WriteReply};
-use command::rows::{CellRef, ResultEnd, RowSink};
+use command::request::{KeyOrigin, RequestKind, Statement, WriteReply};
+use command::rows::{ResultEnd, RowSink};
 use hyper::{Method, StatusCode};
+use memory::Share;
 use service::counters::{add, increment};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{Session, SessionState, SqlResponse};
-use service::{
-    Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest,
-    SyntaxCheck,
-};
+use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
 use sql::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::endpoint::{GET_POST, POST, transaction};
+use crate::endpoint::PathMatch::Prefix;
+use crate::endpoint::{ApiRoute, GET_POST, POST, json_route, transaction, with_served_by};
+use crate::failure;
 use crate::json::reader::{self, ParseError};
 use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
 use crate::json::writer::{self, JsonWriter, Pretty};
-use crate::request::{ApiRequest, parse_idempotency_key};
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Prefix;
-use crate::route::{ApiRoute, json_route};
 
 /// The routes handled by this module.
 #[rustfmt::skip]
@@ -97,7 +95,9 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     sql.atomic = request.params.has_flag("transaction");
-    sql.key = None;
+    sql.key = sql
+        .key
+        .filter(|key| matches!(&key.origin, Some(KeyOrigin::Client(key)) if key.is_from_proxy));
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
@@ -116,7 +116,11 @@ async fn run_in_session(
     mut sql: SqlRequest,
 ) -> ApiResponse {
     let is_in_transaction = state.transaction().is_some();
-    if is_in_transaction && sql.key.is_some() {
+    let keyed = match sql.key.as_ref().and_then(|key| key.origin.as_ref()) {
+        Some(KeyOrigin::Client(key)) if key.is_from_proxy => Some(start_keyed_request(&request.headers, key.clone())),
+        _ => None,
+    };
+    if is_in_transaction && sql.key.is_some() && keyed.is_none() {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
     }
     let warnings = match is_in_transaction || transaction::has_session(request) {
@@ -149,6 +153,7 @@ async fn run_in_session(
         }
     };
     let mut session = Session::resume(request.service(), &request.caller, state);
+    session.keyed = keyed;
     let response = match session.run(kind, sql, make_encoder).await {
         Ok(served) => {
             let response = match served.response {
@@ -214,8 +219,7 @@ pub fn make_write_response(
         return response::for_rejected_write(style, failure);
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
-    run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply));
-    if results.is_out_of_memory {
+    if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
         // The encoded results do not fit in memory. The write has already been applied, so respond without its results
         // instead of rejecting the request.
         return self::make_write_response(
@@ -235,20 +239,11 @@ pub fn make_write_response(
     response
 }
 
-/// Adds the address of the node that executed the request to a successful response. `leader` is the leader's address if
-/// the request was forwarded, or `None` if this node executed it.
-pub fn with_served_by(request: &ApiRequest, response: ApiResponse, leader: Option<&str>) -> ApiResponse {
-    if response.status != StatusCode::OK {
-        return response;
-    }
-    response.with_served_by(leader.unwrap_or(&request.state.options.advertised))
-}
-
 fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     if matches!(error.kind(), FailureKind::NoLeader | FailureKind::NoRedirect) {
         increment(&request.service().counters().requests.leader_not_found);
     }
-    response::sql_error(request, error)
+    failure::sql_error(request, error)
 }
 
 /// If the request does nothing but change [`Setting`]s, returns an optional warning for each statement that the setting
@@ -301,7 +296,7 @@ pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Resu
 /// Returns the response to send if the request is invalid or has no statements.
 fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
     let statements = match source {
-        RawStatements::Json(bytes) => reader::parse_statements(bytes).map_err(|error| invalid_body_response(&error))?,
+        RawStatements::Json(bytes) => parse_json_statements(bytes).map_err(|error| invalid_body_response(&error))?,
         RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
         // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
         RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
@@ -338,6 +333,11 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
     })
 }
 
+/// Parses a JSON body without stalling other tasks. Parsing is about eight times as fast as encoding rows.
+fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
+    run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
+}
+
 /// Builds the response to a request whose only statement failed before it ran.
 fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
     let shape = if request.uri.path().starts_with(QUERY_PATH) {
@@ -357,7 +357,7 @@ fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
 /// Builds the response to a request without statements.
 fn empty_request_response(request: &ApiRequest) -> ApiResponse {
     if let Err(error) = request.service().check_open() {
-        return response::sql_error(request, &error);
+        return failure::sql_error(request, &error);
     }
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
@@ -421,8 +421,9 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
     if bytes > BODY_BYTES_MAX {
         return too_long();
     }
-    let Some(reservation) = request.service().queue().try_reserve(bytes) else {
-        return response::retry_later(QUEUE_FULL_MESSAGE);
+    let reservation = match Share::QueuedWrites.reserve(bytes) {
+        Ok(reservation) => reservation,
+        Err(denial) => return denial.into(),
     };
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
@@ -443,7 +444,7 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
 /// Parses the statements of a queued write. With the `wait` parameter, the statement list may be empty; the request
 /// then just waits until all earlier queued writes have been applied.
 fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement>, Box<ApiResponse>> {
-    let statements = match reader::parse_statements(body) {
+    let statements = match parse_json_statements(body) {
         Ok(statements) => statements,
         Err(ParseError::Empty) if request.params.has_flag("wait") => Vec::new(),
         Err(ParseError::Shape) if request.params.has_flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
@@ -451,7 +452,7 @@ fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Sta
     };
     service::sql::check_pragmas(&statements)
         .and_then(|()| service::sql::check_no_row_conditions(&statements, "queued writes share a transaction"))
-        .map_err(|error| Box::new(response::sql_error(request, &error)))?;
+        .map_err(|error| Box::new(failure::sql_error(request, &error)))?;
     Ok(statements)
 }
 
@@ -507,7 +508,7 @@ async fn handle_syntax_check(request: &mut ApiRequest) -> ApiResponse {
     };
     match request.service().check_syntax(statements).await {
         Ok((statements, syntaxes)) => syntax_check_response(request, &statements, &syntaxes),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
 }
 
@@ -522,7 +523,7 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
         };
     }
     let body = request.read_body().await.map_err(Box::new)?;
-    reader::parse_statements(&body).map_err(|error| invalid_body_response(&error))
+    parse_json_statements(&body).map_err(|error| invalid_body_response(&error))
 }
 
 /// Builds the error response for a body that is not a valid statement list.
@@ -535,17 +536,12 @@ fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
 }
 
 fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxes: &[SyntaxCheck]) -> ApiResponse {
-    let mut memory = MemoryReservation::default();
-    // Each statement appears in the response twice, or once along with an error that may quote it.
-    let bytes = |statement: &Statement| 2 * writer::value_bytes_max(CellRef::Text(statement.sql.as_bytes()));
-    if let Err(out_of_memory) = memory.try_set(statements.iter().map(bytes).sum()) {
-        return response::retry_later(out_of_memory);
-    }
     let style = request.params.style();
     let mut json = JsonWriter::new(Pretty::from(style.pretty));
     json.begin_object();
     json.key("results");
     json.begin_array();
+    json.out.begin_attempt();
     for (statement, syntax) in statements.iter().zip(syntaxes) {
         json.begin_object();
         json.key("original");
@@ -565,6 +561,9 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
             }
         }
         json.end_object();
+    }
+    if let Err(denial) = json.out.end_attempt() {
+        return denial.into();
     }
     json.end_array();
     if style.timings {

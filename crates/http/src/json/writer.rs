@@ -6,7 +6,8 @@
 use std::time::{Duration, SystemTime};
 
 use base64::Engine;
-use command::rows::CellRef;
+use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Utc};
+use memory::{Exhausted, OutputBuffer, Share};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -26,7 +27,7 @@ const INITIAL_CAPACITY: usize = 512;
 #[derive(Debug, Default)]
 pub struct JsonWriter {
     /// Bytes that have been written and not yet drained.
-    pub out: Vec<u8>,
+    pub out: OutputBuffer,
     pretty: bool,
     depth: usize,
     /// Whether the current array or object is still empty.
@@ -47,7 +48,7 @@ impl JsonWriter {
     /// Creates a writer with compact or indented output.
     pub fn new(style: Pretty) -> Self {
         Self {
-            out: Vec::with_capacity(INITIAL_CAPACITY),
+            out: OutputBuffer::new(Share::Results, INITIAL_CAPACITY),
             pretty: style == Pretty::Yes,
             is_first: true,
             ..Self::default()
@@ -55,7 +56,7 @@ impl JsonWriter {
     }
 
     /// Creates a writer that appends a compact document to `out`.
-    pub fn appending_to(out: Vec<u8>) -> Self {
+    pub fn appending_to(out: OutputBuffer) -> Self {
         Self {
             out,
             is_first: true,
@@ -126,7 +127,7 @@ impl JsonWriter {
     }
 
     /// Writes a value by calling `write`, which must append valid JSON to the buffer.
-    pub fn value(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+    pub fn value(&mut self, write: impl FnOnce(&mut OutputBuffer)) {
         self.write_separator();
         write(&mut self.out);
     }
@@ -176,6 +177,25 @@ impl JsonWriter {
         self.after_key = false;
     }
 
+    /// Calls `write`, and discards what it wrote if that does not fit in memory.
+    pub fn try_write<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> Result<T, Exhausted> {
+        let mark = self.mark();
+        self.out.begin_attempt();
+        let written = write(self);
+        self.out
+            .end_attempt()
+            .map(|()| written)
+            .inspect_err(|_| self.rewind(mark))
+    }
+
+    /// Returns what precedes each further item of the current array.
+    pub(super) fn item_separator(&self) -> Vec<u8> {
+        match self.pretty {
+            true => format!(",\n{}", "    ".repeat(self.depth)).into_bytes(),
+            false => b",".to_vec(),
+        }
+    }
+
     fn begin_container(&mut self, bracket: u8) {
         self.write_separator();
         self.out.push(bracket);
@@ -213,7 +233,7 @@ impl JsonWriter {
     fn break_line(&mut self) {
         if self.pretty {
             self.out.push(b'\n');
-            self.out.resize(self.out.len() + 4 * self.depth, b' ');
+            self.out.extend_with(4 * self.depth, b' ');
         }
     }
 }
@@ -255,46 +275,33 @@ static BYTE_CLASSES: [u8; 256] = {
     table
 };
 
-/// Returns the maximum number of bytes that [`push_string`] appends for `text`.
-pub fn string_bytes_max(text: &[u8]) -> usize {
-    // The worst cases are `\u0000` for one control byte, `\u2028` for a three-byte character, and `\ufffd` for one
-    // invalid byte.
-    let non_ascii_factor = if str::from_utf8(text).is_ok() { 2 } else { 6 };
-    let bytes = text
-        .iter()
-        .map(|byte| [1, 6, non_ascii_factor][usize::from(BYTE_CLASSES[usize::from(*byte)])]);
-    bytes.sum::<usize>() + 2
-}
-
-/// Returns the maximum JSON size of a value, with text encoded as a string and a BLOB as base64. Includes an allowance
-/// for surrounding punctuation, indentation and type tags.
-pub fn value_bytes_max(cell: CellRef<'_>) -> usize {
-    const OVERHEAD_BYTES: usize = 64;
-    OVERHEAD_BYTES
-        + match cell {
-            CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
-            CellRef::Text(text) => string_bytes_max(text),
-            CellRef::Blob(bytes) => bytes.len().div_ceil(3) * 4,
-        }
-}
-
 /// Appends `bytes` as a base64-encoded JSON string.
-pub fn push_base64(out: &mut Vec<u8>, engine: &impl Engine, bytes: &[u8]) {
+pub fn push_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
     out.push(b'"');
+    push_unquoted_base64(out, engine, bytes);
+    out.push(b'"');
+}
+
+pub(super) fn push_unquoted_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
     let begin = out.len();
-    out.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    // The buffer is large enough for padded base64, so this cannot fail.
-    let written = engine.encode_slice(bytes, &mut out[begin..]).unwrap_or(0);
-    out.truncate(begin + written);
-    out.push(b'"');
+    // There is room for padded base64, so encoding fails only if the buffer's attempt has failed.
+    let written = engine.encode_slice(bytes, out.extend_with(bytes.len().div_ceil(3) * 4, 0));
+    out.truncate(begin + written.unwrap_or(0));
 }
 
 /// Appends `text` as a JSON string, quotes included.
-pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
-    out.reserve(text.len() + 2);
+pub fn push_string(out: &mut OutputBuffer, text: &[u8]) {
     out.push(b'"');
+    push_unquoted_string(out, text);
+    out.push(b'"');
+}
+
+#[inline]
+pub(super) fn push_unquoted_string(out: &mut OutputBuffer, text: &[u8]) {
     let mut rest = text;
-    while let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0) {
+    while !out.has_failed()
+        && let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0)
+    {
         let (plain, special) = rest.split_at(at);
         out.extend_from_slice(plain);
         rest = match special[0] {
@@ -306,10 +313,9 @@ pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
         };
     }
     out.extend_from_slice(rest);
-    out.push(b'"');
 }
 
-fn push_escape(out: &mut Vec<u8>, byte: u8) {
+fn push_escape(out: &mut OutputBuffer, byte: u8) {
     const HEX: &[u8; 16] = b"0123456789abcdef";
     let short = match byte {
         b'"' | b'\\' => byte,
@@ -329,7 +335,7 @@ fn push_escape(out: &mut Vec<u8>, byte: u8) {
 
 /// Appends the non-ASCII bytes at the start of `text`, replacing each invalid UTF-8 byte with `\ufffd`. Returns the
 /// rest of `text`.
-fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
+fn push_non_ascii<'a>(out: &mut OutputBuffer, text: &'a [u8]) -> &'a [u8] {
     let end = text.iter().position(|byte| *byte < 0x80).unwrap_or(text.len());
     let (run, rest) = text.split_at(end);
     for chunk in run.utf8_chunks() {
@@ -342,7 +348,7 @@ fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
 }
 
 /// Appends `text`, escaping U+2028 and U+2029, which are not safe in JavaScript source.
-fn push_valid_utf8(out: &mut Vec<u8>, text: &str) {
+fn push_valid_utf8(out: &mut OutputBuffer, text: &str) {
     let mut rest = text;
     while let Some(at) = rest.find(['\u{2028}', '\u{2029}']) {
         out.extend_from_slice(&rest.as_bytes()[..at]);
@@ -364,7 +370,7 @@ const FIXED_NOTATION_MIN: f64 = 1e-6;
 
 /// Appends a finite double in Go's format: the shortest digits that round-trip, no trailing `.0`, and an exponent only
 /// for very large or very small values.
-pub fn push_float(out: &mut Vec<u8>, value: f64) {
+pub fn push_float(out: &mut OutputBuffer, value: f64) {
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(value);
     if let Some(whole) = text.strip_suffix(".0") {
@@ -413,11 +419,11 @@ fn significant_digits(text: &str) -> (Vec<u8>, i32) {
     (digits, point)
 }
 
-fn push_fixed_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_fixed_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     match usize::try_from(point) {
         Ok(point) if point >= digits.len() => {
             out.extend_from_slice(digits);
-            out.resize(out.len() + point - digits.len(), b'0');
+            out.extend_with(point - digits.len(), b'0');
         }
         Ok(point) if point > 0 => {
             out.extend_from_slice(&digits[..point]);
@@ -426,13 +432,13 @@ fn push_fixed_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
         }
         Ok(_) | Err(_) => {
             out.extend_from_slice(b"0.");
-            out.resize(out.len() + point.unsigned_abs() as usize, b'0');
+            out.extend_with(point.unsigned_abs() as usize, b'0');
             out.extend_from_slice(digits);
         }
     }
 }
 
-fn push_exponent_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_exponent_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     out.push(digits[0]);
     if digits.len() > 1 {
         out.push(b'.');
@@ -450,8 +456,6 @@ pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 /// milliseconds.
 const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 
-const SECONDS_PER_DAY: i64 = 86_400;
-
 /// A timestamp whose year cannot be represented in RFC 3339.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Time.MarshalText: year outside of range [0,9999]")]
@@ -460,146 +464,66 @@ pub struct TimeOutOfRange;
 /// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
 /// Unix epoch, or milliseconds if its magnitude exceeds [`TIMESTAMP_SECONDS_MAX`].
 pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
-    let (seconds, nanoseconds) = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
-        (value.div_euclid(1000), value.rem_euclid(1000) as u32 * 1_000_000)
-    } else {
-        (value, 0)
+    let time = match value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
+        true => DateTime::from_timestamp_millis(value),
+        false => DateTime::from_timestamp(value, 0),
     };
-    Ok(date_time_from_unix(seconds, nanoseconds)?.to_rfc3339())
+    let time = time.filter(|time| (0..=9999).contains(&time.year()));
+    Ok(format_rfc3339(time.ok_or(TimeOutOfRange)?.naive_utc(), "Z"))
 }
 
 /// Formats a system time as RFC 3339, with nanosecond precision.
 pub fn format_time(time: SystemTime) -> String {
-    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let seconds = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
-    date_time_from_unix(seconds, since.subsec_nanos())
-        .map_or_else(|_| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
+    format_rfc3339(DateTime::<Utc>::from(time).naive_utc(), "Z")
 }
 
 /// Converts text from a `date`, `datetime` or `timestamp` column to RFC 3339, as Go's `time` package would. Accepts the
 /// formats that are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
 pub fn format_text_timestamp(text: &[u8]) -> String {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
-    DateTime::parse(text).map_or_else(|| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
+    let parsed = TimeParser(text).read_timestamp();
+    parsed.map_or_else(|| ZERO_TIME.to_owned(), |(time, zone)| format_rfc3339(time, zone))
 }
 
-fn date_time_from_unix(seconds: i64, nanosecond: u32) -> Result<DateTime, TimeOutOfRange> {
-    let (year, month, day) = civil_from_days(seconds.div_euclid(SECONDS_PER_DAY));
-    if !(0..=9999).contains(&year) {
-        return Err(TimeOutOfRange);
-    }
-    let second_of_day = seconds.rem_euclid(SECONDS_PER_DAY) as u32;
-    Ok(DateTime {
-        year: year as u32,
-        month,
-        day,
-        hour: second_of_day / 3600,
-        minute: second_of_day / 60 % 60,
-        second: second_of_day % 60,
-        nanosecond,
-        zone: Zone::Utc,
-    })
+/// Formats a time like Go's `RFC3339Nano`, which omits the trailing zeros of the fraction. `zone` is `Z` or an offset.
+fn format_rfc3339(time: NaiveDateTime, zone: &str) -> String {
+    let (year, month, day) = (time.year(), time.month(), time.day());
+    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let fraction = format!(".{:09}", time.nanosecond());
+    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")
 }
 
-/// A date and time with a time zone.
-struct DateTime {
-    year: u32,
-    month: u32,
-    day: u32,
-    hour: u32,
-    minute: u32,
-    second: u32,
-    nanosecond: u32,
-    zone: Zone,
-}
-
-enum Zone {
-    Utc,
-    Offset { sign: u8, hour: u32, minute: u32 },
-}
-
-impl DateTime {
-    fn parse(text: &[u8]) -> Option<Self> {
-        let mut rest = TimeParser(text);
-        let mut date_time = Self {
-            year: rest.read_number(4)?,
-            month: rest.skip_separator(b"-")?.read_number(2)?,
-            day: rest.skip_separator(b"-")?.read_number(2)?,
-            hour: 0,
-            minute: 0,
-            second: 0,
-            nanosecond: 0,
-            zone: Zone::Utc,
-        };
-        if !rest.0.is_empty() {
-            date_time.parse_time(rest.skip_separator(b" T")?)?;
-        }
-        (rest.0.is_empty() && date_time.is_valid()).then_some(date_time)
-    }
-
-    fn parse_time(&mut self, rest: &mut TimeParser<'_>) -> Option<()> {
-        self.hour = rest.read_hour()?;
-        self.minute = rest.skip_separator(b":")?.read_number(2)?;
-        if rest.0.is_empty() {
-            return Some(());
-        }
-        self.second = rest.skip_separator(b":")?.read_number(2)?;
-        self.nanosecond = rest.read_fraction();
-        if let [sign @ (b'+' | b'-'), tail @ ..] = rest.0 {
-            *rest = TimeParser(tail);
-            let (hour, minute) = (rest.read_number(2)?, rest.skip_separator(b":")?.read_number(2)?);
-            let is_utc = hour == 0 && minute == 0;
-            self.zone = if is_utc {
-                Zone::Utc
-            } else {
-                Zone::Offset {
-                    sign: *sign,
-                    hour,
-                    minute,
-                }
-            };
-        }
-        Some(())
-    }
-
-    fn is_valid(&self) -> bool {
-        let zone_ok = match self.zone {
-            Zone::Utc => true,
-            Zone::Offset { hour, minute, .. } => hour < 24 && minute < 60,
-        };
-        (1..=12).contains(&self.month)
-            && (1..=days_in_month(self.year, self.month)).contains(&self.day)
-            && self.hour < 24
-            && self.minute < 60
-            && self.second < 60
-            && zone_ok
-    }
-
-    fn to_rfc3339(&self) -> String {
-        let mut text = format!(
-            "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
-            self.year, self.month, self.day, self.hour, self.minute, self.second
-        );
-        if self.nanosecond > 0 {
-            let digits = format!("{:09}", self.nanosecond);
-            text.push('.');
-            text.push_str(digits.trim_end_matches('0'));
-        }
-        match self.zone {
-            Zone::Utc => text.push('Z'),
-            Zone::Offset { sign, hour, minute } => {
-                text.push(char::from(sign));
-                text.push_str(&format!("{hour:02}:{minute:02}"));
-            }
-        }
-        text
-    }
-}
-
-/// The unparsed remainder of a timestamp.
+/// The unparsed remainder of a timestamp. chrono's parser accepts different text than Go's, e.g. one-digit months.
 struct TimeParser<'a>(&'a [u8]);
 
 impl<'a> TimeParser<'a> {
+    /// Reads all of the text. Returns the local time and its zone, which is `Z` or an offset such as `+01:00`.
+    fn read_timestamp(&mut self) -> Option<(NaiveDateTime, &'a str)> {
+        let date = NaiveDate::from_ymd_opt(
+            self.read_number(4)?.cast_signed(),
+            self.skip_separator(b"-")?.read_number(2)?,
+            self.skip_separator(b"-")?.read_number(2)?,
+        )?;
+        if self.0.is_empty() {
+            return Some((date.and_time(NaiveTime::MIN), "Z"));
+        }
+        let hour = self.skip_separator(b" T")?.read_hour()?;
+        let minute = self.skip_separator(b":")?.read_number(2)?;
+        let second = match self.0 {
+            [] => 0,
+            _ => self.skip_separator(b":")?.read_number(2)?,
+        };
+        let time = date.and_hms_nano_opt(hour, minute, second, self.read_fraction())?;
+        if matches!(self.0, b"" | b"+00:00" | b"-00:00") {
+            return Some((time, "Z"));
+        }
+        let zone = std::str::from_utf8(self.0).ok()?;
+        let hours = self.skip_separator(b"+-")?.read_number(2)?;
+        let minutes = self.skip_separator(b":")?.read_number(2)?;
+        (hours < 24 && minutes < 60 && self.0.is_empty()).then_some((time, zone))
+    }
+
     /// Reads exactly `width` digits.
     fn read_number(&mut self, width: usize) -> Option<u32> {
         let (digits, rest) = self.0.split_at_checked(width)?;
@@ -637,34 +561,4 @@ impl<'a> TimeParser<'a> {
             value * 10 + digits.get(at).map_or(0, |digit| u32::from(digit - b'0'))
         })
     }
-}
-
-fn days_in_month(year: u32, month: u32) -> u32 {
-    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Converts days since 1970-01-01 to a date in the proleptic Gregorian calendar.
-///
-/// Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms", `civil_from_days`.
-fn civil_from_days(days: i64) -> (i64, u32, u32) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let day_of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = (day_of_year - (153 * shifted_month + 2) / 5 + 1) as u32;
-    let month = (if shifted_month < 10 {
-        shifted_month + 3
-    } else {
-        shifted_month - 9
-    }) as u32;
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day)
 }

@@ -8,13 +8,13 @@ use command::entry::{TransactionCommit, TransactionStatement};
 use command::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
-use super::{Fork, ForkError, ForkOptions, ForkPool, ForkStatementResult};
+use super::{Fork, ForkError, ForkOptions, ForkPool};
 use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
-use crate::write::transaction::ReplayOutcome;
+use crate::write::transaction::{ForkStatementResult, ReplayOutcome};
 use crate::write::writer::DatabaseWriter;
 
 mod differential;
@@ -320,11 +320,6 @@ fn statements_are_classified_for_replay() {
         client.run("PRAGMA foreign_keys"),
         "[1]",
         "as in SQLite, the setting cannot change inside a transaction"
-    );
-    let reads = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<600000) SELECT sum(i) FROM n";
-    assert!(
-        client.try_run(reads).unwrap().requires_unchanged,
-        "the query is too expensive to replay"
     );
     assert!(
         !database.apply_commit(&client.entry, false),

@@ -33,29 +33,24 @@ use command::request::{
 use prost::Message;
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
+use sql::Setting;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
-use crate::fork::ForkStatementResult;
-use crate::open::SqlLimits;
+use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::authorizer::Setting;
-use crate::write::engine::{Engine, StatementFlags};
+use crate::write::context::StatementFlags;
+use crate::write::engine::Engine;
 use crate::write::execute::{
     ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
-    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, UNIT_SAVEPOINT,
+    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome,
+    StatementScope, StatementTraits, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
-use crate::write::statement::{StatementOutcome, StatementScope, StatementTraits};
 use crate::write::writer::DatabaseWriter;
-
-/// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
-/// writes. A transaction whose reads take more steps can commit only if no other write has changed the database since
-/// the transaction's fork was created.
-const REPLAYED_READ_STEPS_MAX: u64 = 5_000_000;
 
 /// Error code for a transaction that failed with a conflict.
 pub const CONFLICT_CODE: &str = "transaction_conflict";
@@ -65,6 +60,26 @@ const COMMIT_NOT_SEPARATE_MESSAGE: &str =
 const READ_ONLY_MESSAGE: &str = "attempt to write a readonly database";
 const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
      back; retry the whole transaction";
+
+/// The result of a statement in a fork, with the metadata needed to replay it at commit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForkStatementResult {
+    /// The result that the client receives.
+    pub result: StatementResult,
+    /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
+    /// and compares its own result with this hash.
+    pub digest: [u8; 16],
+    /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
+    /// This is true for a successful query, but not for statements such as PRAGMA or SAVEPOINT.
+    pub can_skip: bool,
+    /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
+    /// if the result may differ between nodes.
+    pub requires_unchanged: bool,
+    /// Whether the statement wrote or attempted to write.
+    pub has_written: bool,
+    /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
+    pub ended_transaction: bool,
+}
 
 /// A statement in a transaction, with the timestamp and random seed that make it deterministic.
 pub(crate) struct TimedStatement<'a> {
@@ -80,8 +95,6 @@ pub(crate) struct TransactionRun {
     state: ReplicaState,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
-    /// Total VM steps of all reads so far. See [`REPLAYED_READ_STEPS_MAX`].
-    read_steps: u64,
     is_read_only: bool,
 }
 
@@ -99,8 +112,6 @@ struct ExecutionSummary {
     requires_unchanged: bool,
     /// SQLite's `total_changes()` before the running statement.
     total_changes_before: i64,
-    steps: u64,
-    read_steps: u64,
 }
 
 impl TransactionRun {
@@ -114,7 +125,6 @@ impl TransactionRun {
                 ..ReplicaState::default()
             },
             flags: StatementFlags::default(),
-            read_steps: 0,
             is_read_only,
         }
     }
@@ -155,7 +165,6 @@ impl TransactionRun {
         let outcome = executor.run_statements(statement.text, &mut summary)?;
         executor.store_counters();
         self.flags = executor.flags;
-        self.read_steps += summary.read_steps;
         let is_node_local = summary.is_node_local && outcome.is_ok();
         let mut result =
             StatementResult::new(outcome.map_or_else(StatementFailure::into_outcome, |output| output.outcome));
@@ -166,10 +175,9 @@ impl TransactionRun {
             result,
             digest,
             can_skip: !summary.must_replay && !is_prepare_error,
-            requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
+            requires_unchanged: summary.requires_unchanged,
             has_written: summary.has_written,
             ended_transaction: engine.is_rolled_back(),
-            steps: summary.steps,
         })
     }
 }
@@ -226,11 +234,8 @@ impl StatementScope for ExecutionSummary {
         &mut self,
         executor: &EntryExecutor<'_>,
         info: StatementTraits,
-        steps: u32,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
-        self.steps += u64::from(steps);
-        self.read_steps += if info.is_read { u64::from(steps) } else { 0 };
         // Even a SELECT can write, through a function or a virtual table.
         let has_changed = executor.engine.total_changes() != self.total_changes_before;
         self.must_replay |= has_changed;
@@ -431,7 +436,7 @@ impl TransactionRun {
         } else {
             engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
             engine.run_internal(ENTRY_SAVEPOINT.release)?;
-            engine.context.max_rowid_used.store(false, Relaxed);
+            engine.context.callbacks.max_rowid_used.store(false, Relaxed);
             engine.reload_schema_after_rollback(self.flags)?;
         }
         if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {

@@ -3,7 +3,7 @@
 use super::*;
 
 fn parse_options(args: &[&str]) -> RunnerOptions {
-    RunnerOptions::parse(args).unwrap()
+    clap::Parser::parse_from(["bench"].iter().chain(args))
 }
 
 /// Returns two rounds of samples for one scenario and its baseline. All other scenarios failed or did not run.

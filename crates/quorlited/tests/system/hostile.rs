@@ -1,0 +1,341 @@
+//! Sends malicious SQL and connections to single nodes and clusters. A cgroup limits each node to 1 GiB of memory, so
+//! these tests need root. The nodes must keep serving requests, and must be able to restart after `kill -9`.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+
+use hyper::Method;
+use serde_json::json;
+
+use crate::server::{
+    Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
+};
+
+/// The memory limit for each node: 1 GiB.
+const MEMORY_LIMIT_BYTES: &str = "1073741824";
+
+/// A cgroup that limits a node's memory. The cgroup is removed on drop, so drop it only after the node has exited.
+struct MemoryCgroup {
+    path: PathBuf,
+    limit: &'static str,
+}
+
+impl MemoryCgroup {
+    /// Creates a cgroup (v1 or v2) with a memory limit of [`MEMORY_LIMIT_BYTES`].
+    fn new(name: &str) -> Self {
+        let roots = [
+            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+            ("/sys/fs/cgroup", "memory.max"),
+        ];
+        let group = roots.into_iter().find_map(|(root, limit)| {
+            let path = Path::new(root).join(format!("quorlite-test-{}-{name}", std::process::id()));
+            fs::create_dir(&path).ok()?;
+            let group = Self { path, limit };
+            fs::write(group.path.join(limit), MEMORY_LIMIT_BYTES).ok()?;
+            Some(group)
+        });
+        group.unwrap_or_else(|| panic!("could not create a memory cgroup; run this test as root"))
+    }
+
+    /// Returns shell commands that move the shell into this cgroup.
+    fn shell_command_to_enter(&self) -> String {
+        format!(
+            "test -e {0}/{1}; echo $$ > {0}/cgroup.procs",
+            self.path.display(),
+            self.limit
+        )
+    }
+}
+
+impl Drop for MemoryCgroup {
+    fn drop(&mut self) {
+        // This fails if the node is still exiting, which leaves an empty cgroup behind.
+        let _ = fs::remove_dir(&self.path);
+    }
+}
+
+/// Returns `CREATE VIEW` statements for a chain of 60 views, each of which reads the previous view through 80 nested
+/// subqueries.
+fn deeply_nested_views() -> Vec<String> {
+    let (open, close) = ("SELECT max(a) a FROM (".repeat(80), ")".repeat(80));
+    let view = |number| format!("CREATE VIEW z{number} AS {open}SELECT a FROM z{}{close}", number - 1);
+    (1..=60).map(view).collect()
+}
+
+async fn execute_sql(node: &TestServer, sql: &str) -> String {
+    let body = serde_json::to_string(&[sql]).unwrap();
+    node.post_text("/db/execute?timeout=30s", &body).await
+}
+
+async fn query_sql(node: &TestServer, sql: &str) -> String {
+    let body = serde_json::to_string(&[sql]).unwrap();
+    node.post_text("/db/query?level=none", &body).await
+}
+
+/// Sends small requests whose results or SQL text expand to more memory than the node has.
+async fn attack_memory(node: &TestServer) {
+    let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+    let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
+    let reads = json!(vec!["SELECT zeroblob(30000000)"; 100]).to_string();
+    let steps = vec![json!({"stmt": {"sql_id": 1}}); 1000];
+    let copies = json!({"requests": [
+        {"type": "store_sql", "sql_id": 1, "sql": format!("SELECT 1 -- {}", "x".repeat(2_000_000))},
+        {"type": "batch", "batch": {"steps": steps}},
+        {"type": "close"},
+    ]});
+    // A follower renders the leader's rows as JSON a few at a time. Each row repeats the long column name, so rendering
+    // all rows together would take 10 GB.
+    let rows = "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 50000)";
+    let named = json!([format!("{rows} SELECT NULL AS {} FROM c", "n".repeat(200_000))]).to_string();
+    let mut client = TcpStream::connect(&node.http).unwrap();
+    let head = "POST /db/query?associative&level=weak HTTP/1.1\r\nHost: localhost\r\nContent-Length";
+    write!(client, "{head}: {}\r\n\r\n{named}", named.len()).unwrap();
+    client.read_exact(&mut vec![0; 1_000_000]).unwrap();
+    drop(client);
+    let response = node.send(Method::POST, "/db/query", &within, &reads).await.body;
+    assert!(
+        response.contains("more memory than this node has left"),
+        "{response:.500}"
+    );
+    let response = node.post("/v2/pipeline", &copies.to_string()).await.body;
+    assert!(response.contains("bytes of stored SQL"), "{response:.500}");
+}
+
+/// Sends the requests that a malicious web site or an unauthenticated peer could send, and asserts that they are
+/// rejected. Then opens and returns connections that send nothing or never finish their request, so that the caller can
+/// keep them open.
+async fn attack_ports(node: &TestServer) -> Vec<TcpStream> {
+    let image = format!("Host: {}\r\nSec-Fetch-Site: cross-site", node.http);
+    for headers in [&image, "Host: other.example\r\nAccept-Language: en"] {
+        let rejected = send_raw_get(node, "/db/query?q=SELECT+1", headers);
+        assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
+    }
+    assert_unauthenticated_peer_can_only_join(node).await;
+    let mut sockets = Vec::new();
+    for _ in 0..50 {
+        let mut endless = TcpStream::connect(&node.http).unwrap();
+        endless.write_all(b"GET /readyz HTTP/1.1\r\nHost: ").unwrap();
+        sockets.extend([endless, TcpStream::connect(&node.raft).unwrap()]);
+    }
+    sockets
+}
+
+/// Sends requests that crashed nodes in earlier versions, and checks that writes still succeed afterward.
+async fn run_all_attacks(nodes: &[TestServer]) {
+    let first = &nodes[0];
+    for sql in [
+        "CREATE TABLE kept(a)",
+        "CREATE TABLE zz(a)",
+        "CREATE TABLE long(x)",
+        "CREATE VIEW z0 AS SELECT a FROM kept",
+        "INSERT INTO long VALUES(hex(zeroblob(30000000)))",
+    ] {
+        let response = execute_sql(first, sql).await;
+        assert!(!response.contains("error"), "{sql}: {response}");
+    }
+    let mut writes = deeply_nested_views();
+    writes.push("INSERT INTO zz SELECT a FROM z60".to_owned());
+    let mut rejected = 0;
+    for sql in writes {
+        rejected += usize::from(execute_sql(first, &sql).await.contains("nested too deeply"));
+    }
+    // The statements that use the rejected view fail with a different error, because the view does not exist.
+    assert_eq!(rejected, 1);
+    let length = |number| format!("length(group_concat(x,'{number}'))");
+    let lengths: Vec<String> = (0..40).map(length).collect();
+    let response = execute_sql(first, &format!("INSERT INTO zz SELECT {} FROM long", lengths.join("+"))).await;
+    assert!(response.contains("write_discarded"), "{response}");
+    for node in nodes {
+        let pointer = node.post(
+            "/db/query?level=none",
+            r#"[["SELECT hex(fts3_tokenizer(?))", "simple"]]"#,
+        );
+        let pointer = pointer.await.body;
+        assert!(pointer.contains("not authorized to use function"), "{pointer}");
+        let replies = query_sql(node, "SELECT * FROM sqlite_quorlite_replies").await;
+        assert!(replies.contains("not authorized to read table"), "{replies}");
+        let like = "SELECT replace(hex(zeroblob(24999)),'00','a') LIKE replace(hex(zeroblob(24999)),'00','%a') AS y";
+        let like = query_sql(node, like).await;
+        assert!(like.contains("[[1]]"), "{like}");
+        let long = query_sql(node, "SELECT hex(zeroblob(499999999))").await;
+        assert!(
+            long.contains("more memory than this node has left"),
+            "{}",
+            &long[..long.len().min(500)]
+        );
+        attack_memory(node).await;
+        let _sockets = attack_ports(node).await;
+        let written = execute_sql(node, "INSERT INTO kept VALUES(1)").await;
+        assert!(written.contains(r#""rows_affected":1"#), "{written}\n{}", node.log());
+    }
+}
+
+/// Starts a cluster of `count` nodes, runs [`run_all_attacks`] against it, and then kills and restarts all nodes.
+/// Asserts that the restarted cluster still has its data and accepts writes.
+async fn assert_survives_attack(count: usize) {
+    let groups: Vec<MemoryCgroup> = (1..=count)
+        .map(|number| MemoryCgroup::new(&format!("{count}-{number}")))
+        .collect();
+    let temp_dirs: Vec<_> = (0..count).map(|_| temp_data_dir()).collect();
+    let mut nodes: Vec<TestServer> = Vec::new();
+    for (number, (_, dir)) in temp_dirs.iter().enumerate() {
+        let name = format!("n{}", number + 1);
+        let mut args = vec!["-node-id", &name];
+        let first = nodes.first().map(|first| first.raft.clone());
+        if let Some(first) = &first {
+            args.extend(["-join", first]);
+        }
+        let enter = groups[number].shell_command_to_enter();
+        nodes.push(TestServer::start_in_shell(&enter, &[], dir, &args).await);
+    }
+    run_all_attacks(&nodes).await;
+
+    for node in &nodes {
+        node.send_signal("KILL");
+    }
+    let mut again = Vec::new();
+    for (number, (mut node, (_, dir))) in nodes.into_iter().zip(&temp_dirs).enumerate() {
+        node.wait_for_exit().await;
+        let addresses = Addresses {
+            http: node.http.clone(),
+            raft: node.raft.clone(),
+        };
+        again.push(TestServer::spawn(
+            dir,
+            &addresses,
+            &["-node-id", &format!("n{}", number + 1)],
+        ));
+    }
+    for node in &again {
+        node.wait_ready().await;
+    }
+    let written = execute_sql(&again[0], "INSERT INTO kept VALUES(1)").await;
+    assert!(written.contains(r#""rows_affected":1"#), "{written}");
+    let rows = again[0]
+        .post_text("/db/query", r#"["SELECT count(*) FROM kept"]"#)
+        .await;
+    assert!(rows.contains(&format!("[[{}]]", count + 1)), "{rows}");
+    assert_same_content(&again).await;
+}
+
+#[tokio::test]
+async fn node_survives_responses_much_larger_than_their_values() {
+    let group = MemoryCgroup::new("responses");
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start_in_shell(
+        &group.shell_command_to_enter(),
+        &[],
+        &dir,
+        &["-http-stall-timeout", "1h"],
+    )
+    .await;
+    execute_sql(&node, "CREATE TABLE b(x BLOB)").await;
+    execute_sql(
+        &node,
+        &format!("CREATE TABLE c(\"{}\" NOT NULL)", "c".repeat(1_000_000)),
+    )
+    .await;
+    // Each zero byte expands to six bytes in JSON.
+    let escaped = "SELECT CAST(zeroblob(60000000) AS TEXT)";
+    let returning = "INSERT INTO b VALUES(zeroblob(33000000)) RETURNING x";
+    let mut names = vec!["INSERT INTO b VALUES(1)"];
+    names.extend(["SELECT * FROM c"; 2000]);
+    let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
+    let (no_memory, has_run) = ("more memory than this node has left", "the request was applied");
+    for (path, body, expected) in [
+        ("/db/subscribe", json!([escaped]), no_memory),
+        ("/v2/pipeline", pipeline, no_memory),
+        ("/", json!({"statements": [escaped]}), no_memory),
+        ("/db/execute?pretty&blob_array", json!([returning]), has_run),
+        (
+            "/db/request?atomic=false&db_timeout=10m",
+            json!(names),
+            "exceed the reply size limit",
+        ),
+        (
+            "/db/query",
+            json!(["SELECT json_extract('1', printf('%.*c', 50000000, 'x'))"]),
+            "xxx...\"",
+        ),
+        ("/db/execute", json!(vec![";"; 600_000]), "too many statements"),
+        (
+            "/",
+            json!({"statements": vec![";"; 1_100_000]}),
+            "more than 1000000 array and object items",
+        ),
+    ] {
+        let response = node.post(path, &body.to_string()).await.body;
+        assert!(response.contains(expected), "{path}: {response:.300}");
+    }
+    let rows = query_sql(&node, "SELECT count(*) FROM b").await;
+    assert!(rows.contains("[[2]]"), "{rows}");
+
+    // The eight rows of the following query together exceed the node's share for results, so the server must wait
+    // until the client has received one row before it produces the next.
+    execute_sql(&node, "UPDATE b SET x=zeroblob(30000000)").await;
+    let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;
+    assert!(rows.len() > 8 * 40_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
+    let mut idle = Vec::new();
+    let rejection = loop {
+        let mut client = TcpStream::connect(&node.http).unwrap();
+        let request = "GET /db/query?q=SELECT+x+FROM+b+LIMIT+1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+        client.write_all(request.as_bytes()).unwrap();
+        let mut first = [0; 4096];
+        let length = client.read(&mut first).unwrap();
+        let first = String::from_utf8_lossy(&first[..length]).into_owned();
+        if !first.contains("chunked") {
+            break first;
+        }
+        idle.push(client);
+    };
+    assert!(rejection.contains(no_memory), "{rejection}");
+}
+
+#[tokio::test]
+async fn node_survives_a_large_schema() {
+    let group = MemoryCgroup::new("schema");
+    let (_temp_dir, dir) = temp_data_dir();
+    let enter = group.shell_command_to_enter();
+    let node = TestServer::start_in_shell(&enter, &[], &dir, &[]).await;
+    execute_sql(&node, "CREATE TABLE t(a)").await;
+    // Each SQLite connection needs 30 MB to parse one of these views, and a transaction uses two connections.
+    let view = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(450_000));
+    assert!(!execute_sql(&node, &view("first")).await.contains("error"));
+    let rejected = execute_sql(&node, &view("second")).await;
+    assert!(rejected.contains("schema is too large"), "{rejected}");
+    let mut open = Vec::new();
+    let rejected = loop {
+        let started = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+        let token = started["transaction"].as_str().unwrap();
+        let within = [("x-quorlite-transaction", token)];
+        let read = node
+            .send(Method::POST, "/db/query", &within, r#"["SELECT a FROM t"]"#)
+            .await;
+        open.push(token.to_owned());
+        if read.status != 200 {
+            break read;
+        }
+        assert!(open.len() < 6, "schema copies are not counted toward the memory limit");
+    };
+    assert_eq!(rejected.status, 503, "{}", rejected.body);
+    for token in &open {
+        let within = [("x-quorlite-transaction", token.as_str())];
+        node.send(Method::POST, "/db/transaction/rollback", &within, "").await;
+    }
+    let written = execute_sql(&node, "INSERT INTO t VALUES(7)").await;
+    assert!(written.contains(r#""rows_affected":1"#), "{written}");
+    let read = query_sql(&node, "SELECT a FROM t").await;
+    assert!(read.contains("[[7]]"), "{read}");
+}
+
+#[tokio::test]
+async fn node_survives_hostile_sql() {
+    assert_survives_attack(1).await;
+}
+
+#[tokio::test]
+async fn cluster_survives_hostile_sql() {
+    assert_survives_attack(3).await;
+}
