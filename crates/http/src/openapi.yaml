@@ -183,8 +183,13 @@ paths:
       parameters:
         - name: from
           in: query
-          description: Start after this log index. By default, the stream starts at the current position.
-          schema: { type: integer, minimum: 0 }
+          description: Start after this event ID or log index. By default, the stream starts at the current position.
+          schema: { type: string, pattern: "^([0-9a-f]+-)?[0-9]+$" }
+        - &ticket
+          name: ticket
+          in: query
+          description: A ticket from /db/ticket, instead of the Authorization header.
+          schema: { type: string }
         - name: tables
           in: query
           description: A comma-separated list of tables to include.
@@ -196,7 +201,7 @@ paths:
         - name: Last-Event-ID
           in: header
           description: Equivalent to `from`. Browsers send this header when they reconnect.
-          schema: { type: integer }
+          schema: { type: string, pattern: "^([0-9a-f]+-)?[0-9]+$" }
         - $ref: "#/components/parameters/timeout"
       responses: &stream
         "200":
@@ -216,6 +221,7 @@ paths:
       summary: Subscribe to the result of a query
       operationId: subscribeText
       parameters:
+        - *ticket
         - name: q
           in: query
           description: The SQL query.
@@ -241,6 +247,38 @@ paths:
         - $ref: "#/components/parameters/timeout"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *stream
+  /db/ticket:
+    post:
+      tags: [data]
+      summary: Get a ticket for one live query or change feed
+      operationId: ticket
+      parameters:
+        - name: q
+          in: query
+          description: The live query for which the ticket is valid. Without this parameter, the ticket is for /db/changes.
+          schema: { type: string, minLength: 1 }
+        - name: tables
+          in: query
+          description: The value of `tables` with which the ticket is valid for /db/changes.
+          schema: { type: string }
+        - name: ttl
+          in: query
+          description: The ticket's lifetime, between 1s and 24h.
+          schema: { type: string, default: 15m }
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The ticket and its lifetime in seconds.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ticket, expires_in]
+                properties: { ticket: { type: string }, expires_in: { type: integer } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/RetryLater" }
   /db/request:
     post:
       tags: [data]
@@ -1063,7 +1101,7 @@ components:
         Retry-After: { schema: { type: integer } }
       content:
         text/plain: { schema: { type: string } }
-    Unauthorized: { description: "The credentials are missing or invalid, or the user does not have the required permission." }
+    Unauthorized: { description: "The credentials are missing or invalid, or the user does not have the permission that the body names." }
     NotAllowed:
       description: The method is not supported. The body and the Allow header list the supported methods.
       headers: { Allow: { schema: { type: string } } }
