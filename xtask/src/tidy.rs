@@ -1,4 +1,4 @@
-//! Enforces repository rules that the compiler cannot: crate layering, file headers, names, vocabulary and citations.
+//! Enforces repository rules that the compiler cannot: layering, file headers, names, vocabulary and citations.
 //!
 //! Tidy never modifies a file, and it skips files that git ignores.
 //!
@@ -11,6 +11,7 @@
 mod anchors;
 mod citations;
 mod code;
+mod cycles;
 mod layers;
 mod sources;
 mod tree;
@@ -73,6 +74,7 @@ fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(anchors::check(tree));
     findings.extend(citations::check(tree));
+    findings.extend(cycles::check(tree));
     findings.extend(layers::check(tree));
     findings.extend(layers::check_store_modules(tree));
     findings.extend(sources::check_module_declarations(tree));

@@ -458,3 +458,93 @@ fn links_to_headings_must_resolve() {
         "#y",
     );
 }
+
+/// Returns the import cycles among `files`, whose paths are relative to the source directory of `sqlite`.
+fn find_cycles(files: &[(&str, &str)]) -> Vec<String> {
+    let paths: Vec<String> = files
+        .iter()
+        .map(|(path, _)| format!("crates/sqlite/src/{path}"))
+        .collect();
+    let files: Vec<_> = paths
+        .iter()
+        .zip(files)
+        .map(|(path, (_, text))| (path.as_str(), *text))
+        .collect();
+    let findings = super::cycles::check(&Tree::from_files(&files));
+    let describe = |finding: &super::Finding| finding.to_string().replace("crates/sqlite/src/", "");
+    findings.iter().map(describe).collect()
+}
+
+#[test]
+fn import_cycle_is_reported_with_the_location_of_each_import() {
+    let cycles = find_cycles(&[
+        ("a.rs", "use crate::b::B;"),
+        ("b.rs", "\nuse crate::c::C;"),
+        ("c.rs", "\n\nuse crate::a::A;"),
+    ]);
+    assert_eq!(
+        cycles,
+        [
+            "c.rs:3: import cycle: `crate::c` imports `crate::a`, which imports `crate::b` at a.rs:1, which imports \
+          `crate::c` at b.rs:2; move the shared items to a module that both can import"
+        ]
+    );
+}
+
+#[test]
+fn import_cycle_is_found_in_every_form_of_path() {
+    for import in [
+        "use crate::a;",
+        "use crate::a::*;",
+        "pub(crate) use super::a::A;",
+        "use crate::{c::{self, C}, a::A};",
+        "use crate::{\n    c as d,\n    a,\n};",
+        "fn f() -> u8 { *crate::a::g::<u8>() }",
+        "struct B { field: Vec<crate::a::A> }",
+    ] {
+        let cycles = find_cycles(&[("a.rs", "use crate::b::B;"), ("b.rs", import), ("c.rs", "")]);
+        assert_eq!(cycles.len(), 1, "{import}");
+    }
+}
+
+#[test]
+fn import_cycle_is_found_at_every_level() {
+    let between_directories = [
+        ("a/x.rs", "use crate::b::y::Y;"),
+        ("a/y.rs", ""),
+        ("b/x.rs", "use crate::a::y::Y;"),
+        ("b/y.rs", ""),
+        ("a/mod.rs", ""),
+        ("b.rs", ""),
+    ];
+    let within_a_directory = [
+        ("a.rs", ""),
+        ("a/x.rs", "use super::y::Y;"),
+        ("a/y.rs", "use crate::a::x::X;"),
+    ];
+    let with_the_parent = [("a/mod.rs", "fn f() { x::g() }"), ("a/x.rs", "use super::f;")];
+    let with_the_root = [("lib.rs", "pub use a::A;"), ("a.rs", "use crate::Options;")];
+    for files in [
+        &between_directories[..],
+        &within_a_directory,
+        &with_the_parent,
+        &with_the_root,
+    ] {
+        assert_eq!(find_cycles(files).len(), 1, "{files:?}");
+    }
+}
+
+#[test]
+fn declarations_comments_tests_and_other_crates_do_not_form_import_cycles() {
+    let cycles = find_cycles(&[
+        ("lib.rs", "mod a;\nmod b;\nmod c;\npub struct Options;"),
+        ("a.rs", "use crate::{Options, b::B, c::C};"),
+        (
+            "b.rs",
+            "/// See [`crate::a`].\nuse crate::{c as a};\nuse other::{a, a::A};\nfn f(a: u8) {}",
+        ),
+        ("b/tests.rs", "use crate::a::A;"),
+        ("c.rs", "const TEXT: &str = \"crate::a\";"),
+    ]);
+    assert_eq!(cycles, Vec::<String>::new());
+}
