@@ -27,6 +27,10 @@ pub struct Command {
     /// command would run on a state that it was not tested on, so its entry has no effect. `None` is valid everywhere.
     #[prost(message, optional, tag = "11")]
     pub executed_at: Option<Position>,
+    /// Whether the command or any of its statements returned an error when the leader executed it. Only listings of the
+    /// log archive read this field. It has no effect on how the command is applied.
+    #[prost(bool, tag = "12")]
+    pub has_error: bool,
 }
 
 impl Command {
@@ -36,6 +40,7 @@ impl Command {
             version: VERSION,
             action,
             executed_at: None,
+            has_error: false,
         }
     }
 

@@ -389,11 +389,12 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [index, time, text]
+                      required: [index, time, text, has_error]
                       properties:
                         index: { type: integer }
                         time: { type: string, format: date-time }
                         text: { type: string }
+                        has_error: { type: boolean, description: The write or one of its statements returned an error. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }

@@ -449,6 +449,8 @@ pub struct ArchivedEntrySummary {
     pub time: SystemTime,
     /// The entry's statements without parameters, or a description if it has no statements.
     pub text: String,
+    /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
+    pub has_error: bool,
 }
 
 impl Service {

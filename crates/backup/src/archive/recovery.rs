@@ -64,6 +64,8 @@ pub struct ListedEntry {
     pub time_us: i64,
     /// The entry's SQL statements, or a description if it has none.
     pub text: String,
+    /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
+    pub has_error: bool,
 }
 
 /// A progress callback that receives the index of the last replayed entry and its time in microseconds since the Unix
@@ -214,6 +216,7 @@ impl Recovery {
                         index: entry.index,
                         time_us,
                         text: described.text,
+                        has_error: described.has_error,
                     });
                 }
             }
@@ -504,6 +507,7 @@ impl PastStateBuilder {
                 index: entry.index,
                 time: SystemTime::UNIX_EPOCH + since_epoch,
                 text: entry.text.chars().take(LISTED_TEXT_CHARACTERS_MAX).collect(),
+                has_error: entry.has_error,
             });
         };
         recovery.list(since_us, until, &mut add).await?;

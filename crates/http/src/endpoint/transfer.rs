@@ -137,7 +137,7 @@ async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
     };
     let entry = |entry: &ArchivedEntrySummary| {
         let time = writer::format_time(entry.time);
-        json!({"index": entry.index, "time": time, "text": entry.text})
+        json!({"index": entry.index, "time": time, "text": entry.text, "has_error": entry.has_error})
     };
     let tree = json!({
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),

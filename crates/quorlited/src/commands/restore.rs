@@ -108,9 +108,10 @@ async fn list_archived_entries(
     let mut write_error = None;
     let mut print_entry = |entry: ListedEntry| {
         let text = entry.text.replace(['\n', '\r'], " ");
+        let mark = if entry.has_error { "(returned an error) " } else { "" };
         let written = writeln!(
             io::stdout(),
-            "{:>12}  {}  {text}",
+            "{:>12}  {}  {mark}{text}",
             entry.index,
             format_utc(entry.time_us)
         );

@@ -65,6 +65,7 @@ async fn archive_recovers_from_an_accidental_delete() {
     }
     let before = node.get("/quorlite/hash").await.json()["hash"].clone();
     node.post_text("/db/execute", r#"["DELETE FROM customers"]"#).await;
+    node.post_text("/db/execute", r#"["UPDATE missing SET v = 1"]"#).await;
     wait_until_archived(&node).await;
 
     let restore = ["restore", "--from", config.to_str().unwrap()];
@@ -83,6 +84,10 @@ async fn archive_recovers_from_an_accidental_delete() {
         (&delete_index.into(), &"DELETE FROM customers".into())
     );
     assert_eq!(listed["entries"].as_array().map(Vec::len), Some(1), "{listed}");
+    assert_eq!(entry["has_error"], false);
+    let failed = node.get("/quorlite/archive?contains=missing").await.json();
+    assert_eq!(failed["entries"][0]["has_error"], true, "{failed}");
+    assert!(writes.contains("  (returned an error) UPDATE missing"), "{writes}");
     let last = (delete_index - 1).to_string();
     let table = node
         .download(&format!("/db/backup?at={last}&fmt=sql&tables=customers"))

@@ -128,6 +128,20 @@ impl Applier {
         })
     }
 
+    /// Sets [`Command::has_error`] in the last entry of the open batch if that entry returned an error. Returns the
+    /// updated command, which the caller must propose instead of the original, so that the batch matches the log.
+    pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
+        let batch = self.open_batch.as_mut()?;
+        let (EntryBody::Command(command), reply) = (&mut batch.entries.last_mut()?.body, batch.replies.last()?) else {
+            return None;
+        };
+        let has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
+        has_error.then(|| {
+            Arc::make_mut(command).has_error = true;
+            Arc::clone(command)
+        })
+    }
+
     /// Returns `None` if `entry` needs a rollback that would also discard earlier entries.
     fn execute_with_retries(&mut self, entry: &Entry) -> Result<Option<WriteReply>, Error> {
         if let Some(load) = as_load(entry) {

@@ -33,7 +33,7 @@ use sqlite::clock::SKEW_MAX_US;
 use sqlite::{JournalMode, LocalExtension, QueryCancelToken};
 
 use crate::apply::state_hash::HashKind;
-use crate::apply::{Applier, Entry};
+use crate::apply::{Applier, Entry, EntryBody};
 use crate::config::Config;
 use crate::database::{Databases, run_blocking, run_low_priority};
 use crate::environment::{Environment, Runner};
@@ -317,6 +317,8 @@ pub struct EntryDescription {
     pub text: String,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
+    /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
+    pub has_error: bool,
 }
 
 fn describe_entry(entry: &Entry) -> EntryDescription {
@@ -360,6 +362,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
         time_us: Some(time_us),
         text,
         is_boot: is_boot(entry),
+        has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
     }
 }
 

@@ -107,9 +107,9 @@ impl BatchBuilder {
         let mut bytes = 0;
         while items.len() < count_max
             && let Some(position) = applier.next_position(self.term)
-            && let Some(item) = self.start_next(position, &interrupt, &mut bytes)
+            && let Some(mut item) = self.start_next(position, &interrupt, &mut bytes)
         {
-            let step = self.execute(applier, &item);
+            let step = self.execute(applier, &mut item);
             let interrupted = self.finish_running(position);
             items.push(item);
             // After an interrupt, SQLite may report any error.
@@ -179,7 +179,7 @@ impl BatchBuilder {
         u32::try_from(running.time_max.as_millis()).unwrap_or(u32::MAX).max(1)
     }
 
-    fn execute(&self, applier: &mut Applier, item: &BatchItem) -> Result<BatchStep, Error> {
+    fn execute(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
         let batching = Batching::for_command(&item.command);
         fault!(ProposeWithoutExecuting, let batching = Batching::Unexecuted);
         if batching == Batching::Unexecuted {
@@ -196,6 +196,11 @@ impl BatchBuilder {
             body: EntryBody::Command(item.command.clone()),
         };
         let step = applier.execute_ahead(entry, self.queue.quorum_memory_bytes.load(Ordering::Relaxed))?;
+        if step != BatchStep::NeedsEmptyBatch
+            && let Some(command) = applier.mark_last_entry_if_failed()
+        {
+            item.command = command;
+        }
         applier.interrupt_handle().poll();
         Ok(match batching {
             Batching::Shared => step,
