@@ -133,7 +133,7 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
         .issue_ticket(&request.caller.identity, &scope, SystemTime::now() + ttl)
     {
         Ok(ticket) => {
-            let issued = serde_json::json!({"ticket": ticket, "expires_in": ttl.as_secs()});
+            let issued = serde_json::json!({"expires_in": ttl.as_secs(), "ticket": ticket});
             ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
         }
         Err(denied) => failure::access_denied(denied),
