@@ -3,7 +3,7 @@
 //! An [`ApiRequest`] has the validated query string ([`Params`]), the headers and the [`RequestBody`]. Writes may carry
 //! an idempotency key ([`parse_idempotency_key`]).
 //!
-//! Most endpoints buffer the whole body, which counts against a memory budget that all requests share. Uploads of
+//! Most endpoints buffer the whole body, which counts against [`Share::Requests`]. Uploads of
 //! unlimited size, such as `/db/load`, are streamed through a [`ChunkReader`] instead.
 
 use std::borrow::Cow;
@@ -13,22 +13,24 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
+use common::duration;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
+use memory::{Exhausted, Reservation, Share};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
-use service::{Caller, ReadLevel, Service, duration};
+use service::session::{Attempt, KeyedRequest};
+use service::{Caller, ReadLevel, Service};
 use tokio::runtime::Handle;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
-use crate::connection_limits::BusyGuard;
+use crate::connection_limits::{BusyGuard, PROGRESS_BYTES};
 use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
 use crate::json::results::ResponseStyle;
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 
 #[cfg(test)]
 mod tests {
@@ -38,12 +40,8 @@ mod tests {
     mod params;
 }
 
-/// The error message when the memory budget for request bodies is exhausted.
-const BODY_MEMORY_EXHAUSTED_MESSAGE: &str = "the node has reached its memory limit for request bodies; try again later";
-
-/// Bodies up to this size, including parsing overhead, are accepted even when the memory budget is exhausted. Large
-/// requests therefore cannot starve small ones.
-const SMALL_BODY_BYTES: usize = 16 * 1024;
+/// A body that needs at most this much memory is not counted, so that other requests can never starve it.
+const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
@@ -75,8 +73,8 @@ pub struct ApiRequest {
     pub caller: Caller,
     /// The body, or `None` if it is empty or has been consumed.
     pub body: Option<Box<RequestBody>>,
-    /// This body's reservation in the memory budget for request bodies.
-    pub reservation: Option<OwnedSemaphorePermit>,
+    /// Covers the body and its parsed form.
+    pub memory: Reservation,
 }
 
 impl ApiRequest {
@@ -114,23 +112,36 @@ impl ApiRequest {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
+        let memory_bytes_max = Share::Requests.reservation_max() / 2;
+        let received = self.receive_body(&mut body, bytes_max.min(memory_bytes_max)).await;
+        if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max) {
+            // Most clients read the response only after they have sent the whole body. Closing the connection now would
+            // turn a clear rejection into a write with an unknown outcome.
+            self.memory.resize(0);
+            while let Ok(Some(_)) = body.next().await {}
+        }
+        received
+    }
+
+    async fn receive_body(&mut self, body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiResponse> {
+        let declared_length = self.content_length().unwrap_or(0);
         let mut first_frame = Bytes::new();
         let mut combined: Vec<u8> = Vec::new();
-        while let Some(data) = body.next().await.map_err(response::body_error)? {
-            if first_frame.len() + combined.len() + data.len() > bytes_max {
+        while let Some(data) = body.next().await.map_err(body_error)? {
+            let length = first_frame.len() + combined.len() + data.len();
+            if length.max(declared_length) > bytes_max {
                 let text = format!("request body is longer than {bytes_max} bytes");
                 return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
             }
-            if !self.reserve_memory(data.len(), first_frame.len() + combined.len()) {
-                return Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE));
-            }
+            // The body is in memory twice, as text and in parsed form.
+            self.reserve_memory(2 * length)?;
             if first_frame.is_empty() && combined.is_empty() {
                 // Most bodies arrive in a single frame, which needs no copy.
                 first_frame = data;
                 continue;
             }
             if combined.is_empty() {
-                combined.reserve(self.content_length().unwrap_or(0).min(bytes_max));
+                combined.reserve(declared_length);
                 combined.extend_from_slice(&std::mem::take(&mut first_frame));
             }
             combined.extend_from_slice(&data);
@@ -141,22 +152,15 @@ impl ApiRequest {
             combined.into()
         };
         let overhead = run_cpu_bound(body.len() as u64 / 32, || estimate_parsing_overhead(&body));
-        match overhead == 0 || self.reserve_memory(overhead, body.len()) {
-            true => Ok(body),
-            false => Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE)),
-        }
+        self.reserve_memory(2 * body.len() + overhead)?;
+        Ok(body)
     }
 
-    /// Reserves another `bytes` from the memory budget for request bodies. `received_bytes` is the size of the body so
-    /// far. Returns false if the budget is exhausted and the body exceeds [`SMALL_BODY_BYTES`]; the request must then
-    /// be rejected.
-    fn reserve_memory(&mut self, bytes: usize, received_bytes: usize) -> bool {
-        match (self.state.reserve_body_memory(bytes), &mut self.reservation) {
-            (Some(reservation), Some(reserved)) => reserved.merge(reservation),
-            (Some(reservation), None) => self.reservation = Some(reservation),
-            (None, _) => return received_bytes + bytes <= SMALL_BODY_BYTES,
+    fn reserve_memory(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        match bytes <= UNCOUNTED_BYTES_MAX {
+            true => Ok(()),
+            false => self.memory.try_resize(bytes),
         }
-        true
     }
 
     /// Returns the body length that the client declared in `Content-Length`, or `None` if the header is missing or
@@ -425,11 +429,6 @@ fn parse_hex_byte(pair: &[u8]) -> Option<u8> {
     u8::try_from(value).ok()
 }
 
-/// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
-/// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
-/// network.
-pub const PROGRESS_BYTES: usize = 4 * 1024;
-
 /// Maximum number of bytes to read and discard from a body that the endpoint did not consume. For a longer body, it is
 /// cheaper to close the connection. Go's HTTP server, and therefore rqlite, uses the same limit.
 const DRAIN_BYTES_MAX: usize = 256 * 1024;
@@ -559,6 +558,12 @@ static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency
 /// The header with the latest log index that the client had seen before its first attempt to send the write.
 static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
+/// The header with the idempotency key that `quorlite proxy` generates for a request that has none.
+static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
+
+/// The header with which `quorlite proxy` reports the [`Attempt`]. Its presence means that the proxy resends the request.
+pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
+
 /// Maximum length of an idempotency key.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
@@ -588,7 +593,8 @@ pub fn parse_idempotency_key(
     let since = headers
         .get(&KEY_SINCE_HEADER)
         .map(|value| value.to_str().unwrap_or_default());
-    let Some(value) = headers.get(&IDEMPOTENCY_KEY_HEADER) else {
+    let own_key = headers.get(&IDEMPOTENCY_KEY_HEADER);
+    let Some(value) = own_key.or_else(|| headers.get(&PROXY_KEY_HEADER)) else {
         return if since.is_some() {
             reject(SINCE_WITHOUT_KEY_MESSAGE)
         } else {
@@ -609,9 +615,21 @@ pub fn parse_idempotency_key(
         body_hash: body_hash(),
         since_index,
         sent_us: key_timestamp_ms(key).map_or(0, |ms| ms as i64 * 1000),
+        is_from_proxy: own_key.is_none(),
         ..ClientKey::default()
     });
     Ok(Some(IdempotencyKey { origin: Some(origin) }))
+}
+
+/// Starts an attempt of the request with the idempotency key `key`. Only the proxy reports that it sends a key for the
+/// first time. Any other request may have been sent before.
+pub fn start_keyed_request(headers: &HeaderMap, key: ClientKey) -> Box<KeyedRequest> {
+    let attempt = match headers.get(&ATTEMPT_HEADER).map(|value| value.as_bytes()) {
+        Some(b"first") if key.is_from_proxy => Attempt::First,
+        Some(b"resolve") if key.is_from_proxy => Attempt::Resolve,
+        _ => Attempt::Resend,
+    };
+    KeyedRequest::new(key, attempt)
 }
 
 /// Returns the Unix timestamp in milliseconds that is embedded in `key`, if `key` is a version 7 UUID or a ULID.
@@ -682,7 +700,7 @@ impl ChunkReader {
             match body.next().await {
                 Ok(Some(data)) => self.buffer.extend_from_slice(&data),
                 Ok(None) => self.body = None,
-                Err(error) => return Err(Box::new(response::body_error(error))),
+                Err(error) => return Err(Box::new(body_error(error))),
             }
         }
         let length = self.buffer.len().min(UPLOAD_CHUNK_BYTES);
@@ -744,4 +762,13 @@ impl Utf8Validator {
     pub fn is_complete(&self) -> bool {
         self.partial_char.is_empty()
     }
+}
+
+/// Builds the error response for a request whose body could not be read. No part of the request was executed.
+pub fn body_error(error: BodyError) -> ApiResponse {
+    let status = match error {
+        BodyError::Broken(_) => StatusCode::BAD_REQUEST,
+        BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
+    };
+    ApiResponse::failure(status, error)
 }

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use http::duration;
+use common::duration;
 use net::tls;
 use service::{queue, read};
 use store::config::ReapTimeouts;
@@ -41,10 +41,15 @@ pub struct Config {
     pub backups: BackupConfigPaths,
     /// The value of `-cdc-config`. Empty if CDC is disabled.
     pub cdc: String,
+    /// The value of `-memory-limit` in bytes, or `None` if the limit is to be detected.
+    pub memory_limit: Option<usize>,
     /// Graceful shutdown settings.
     pub shutdown: ShutdownConfig,
     /// The log level: `-raft-log-level` in upper case.
     pub log_level: String,
+    /// Whether this is a throwaway node (`-ephemeral`). If so, the caller must create a temporary directory and set
+    /// `store.dir`.
+    pub is_ephemeral: bool,
     /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
     /// Warnings to log at startup, one for each flag that is set but has no effect.
@@ -145,6 +150,22 @@ impl Config {
         }
     }
 
+    /// Replaces port 0 in each address with the port that the operating system has chosen.
+    pub fn use_bound_ports(&mut self, http_port: u16, raft_port: u16) {
+        for (address, port) in [
+            (&mut self.http.bind, http_port),
+            (&mut self.http.advertised, http_port),
+            (&mut self.service.api_url, http_port),
+            (&mut self.cluster.bind, raft_port),
+            (&mut self.store.address, raft_port),
+            (&mut self.store.name, raft_port),
+        ] {
+            if let Some(host) = address.strip_suffix(":0") {
+                *address = format!("{host}:{port}");
+            }
+        }
+    }
+
     /// Validates the flags and builds the configuration. Returns the first validation error, if any.
     pub fn from_args(parsed: &ParsedArgs) -> Result<Self, ConfigError> {
         let dir = validate_flags(parsed)?;
@@ -155,6 +176,9 @@ impl Config {
             service: build_service_options(parsed, &identity),
             users_file: path_flag_value(parsed, "auth"),
             audit_log: path_flag_value(parsed, "audit-log"),
+            memory_limit: usize::try_from(parsed.uint("memory-limit"))
+                .ok()
+                .filter(|bytes| *bytes > 0),
             http: HttpConfig {
                 bind: bind_address(parsed.text("http-addr")),
                 advertised: identity.http_advertised,
@@ -193,6 +217,7 @@ impl Config {
                 leaves_cluster: parsed.bool("raft-cluster-remove-shutdown"),
             },
             log_level: parsed.text("raft-log-level").to_ascii_uppercase(),
+            is_ephemeral: parsed.bool("ephemeral"),
             is_in_kubernetes: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
             warnings: ignored_flag_warnings(parsed),
         })
@@ -435,6 +460,19 @@ fn check_reap_timeouts(parsed: &ParsedArgs) -> CheckResult {
 }
 
 fn parse_data_directory(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
+    if parsed.bool("ephemeral") {
+        reject_if(
+            !parsed.positional.is_empty(),
+            "-ephemeral cannot be used with a data directory: the node deletes its data when it stops",
+        )?;
+        for name in ["join", "bootstrap-expect", "disco-mode"] {
+            reject_if(
+                parsed.explicit_value(name).is_some(),
+                format!("-ephemeral cannot be used with -{name}: a throwaway node must not be part of a cluster"),
+            )?;
+        }
+        return Ok(PathBuf::new());
+    }
     if let [_, extra @ ..] = parsed.positional.as_slice()
         && !extra.is_empty()
     {
@@ -495,8 +533,9 @@ fn check_tls_flags(parsed: &ParsedArgs) -> CheckResult {
 fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
     let (http, raft) = (parsed.text("http-addr"), parsed.text("raft-addr"));
     let identity = NodeIdentity::from_args(parsed);
+    let has_free_port = |address: &str| parsed.bool("ephemeral") && address.ends_with(":0");
     reject_if(
-        http == raft,
+        http == raft && !has_free_port(&http),
         format!("-raft-addr and -http-addr must differ, but both are {raft}"),
     )?;
     for (name, text) in [("http-addr", &http), ("http-adv-addr", &identity.http_advertised)] {
@@ -533,7 +572,7 @@ fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
         )?;
     }
     reject_if(
-        identity.http_advertised == identity.raft_advertised,
+        identity.http_advertised == identity.raft_advertised && !has_free_port(&identity.http_advertised),
         format!(
             "advertised HTTP and Raft addresses must differ, but both are {}",
             identity.raft_advertised
@@ -705,6 +744,10 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
     reject_if(
         parsed.uint("http-max-body") == 0,
         "-http-max-body must be greater than 0",
+    )?;
+    reject_if(
+        (1..64 << 20).contains(&parsed.uint("memory-limit")),
+        "-memory-limit is in bytes and must be 0 or at least 67108864 (64 MiB)",
     )?;
     for name in ["write-queue-capacity", "write-queue-batch-size"] {
         let allowed = 1..=QUEUE_CAPACITY_MAX;

@@ -18,7 +18,6 @@
 pub mod changes;
 pub mod counters;
 mod dry_run;
-pub mod duration;
 mod error;
 pub mod operation;
 pub mod queue;
@@ -55,13 +54,15 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Sessions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, KEY_EXPIRED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
+pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
-pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
+pub use auth::{
+    AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
+    client_network,
+};
 pub use command::request::ReadLevel;
-pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
 pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
 pub use store::error::WriteOutcome;
@@ -470,6 +471,9 @@ pub struct Caller {
 pub enum NonLeaderPolicy {
     /// Forwards the operation to the leader.
     Forward,
+    /// Like [`Self::Forward`], but does not resend SQL that got no response. The caller does that itself, and must be
+    /// able to count the attempts, because the SQL may be what crashed the leader.
+    ForwardWithoutResend,
     /// Returns the leader's URL to the caller in a [`FailureKind::Redirect`] error.
     Redirect,
 }
@@ -498,11 +502,6 @@ impl Caller {
 
 /// Fails with [`FailureKind::Unauthorized`] unless `caller` has `permission`.
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
-    if caller.identity.has_permission(permission) {
-        return Ok(());
-    }
-    Err(Error::new(
-        FailureKind::Unauthorized,
-        AccessDenied::Unauthorized.to_string(),
-    ))
+    let required = caller.identity.require(permission);
+    required.map_err(|denied| Error::new(FailureKind::Unauthorized, denied.to_string()))
 }

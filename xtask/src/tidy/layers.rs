@@ -1,18 +1,21 @@
 //! Checks that dependencies point one way, both between crates and between the modules of `store`.
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
-//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use the external crates
-//! in `RESTRICTED_DEPENDENCIES` other than openraft.
+//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher` and the
+//! external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::Finding;
 use super::tree::{File, Tree};
 
-/// Each crate, by directory name, and the workspace crates that it may depend on.
+/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common` and
+/// `memory`.
 const LAYERS: &[(&str, &[&str])] = &[
     ("command", &[]),
     ("sql", &[]),
     ("auth", &[]),
-    ("configfile", &[]),
+    ("common", &[]),
+    ("outbound", &[]),
+    ("memory", &[]),
     ("mutation", &[]),
     ("statefile", &[]),
     ("sqlite", &["command", "sql", "statefile", "mutation"]),
@@ -24,10 +27,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("service", &["auth", "store", "sqlite", "command", "sql", "net"]),
     ("cluster", &["service", "store", "command", "net", "statefile"]),
-    ("backup", &["service", "store", "command", "configfile"]),
-    ("discovery", &["cluster", "service", "net", "configfile"]),
+    ("backup", &["service", "store", "command"]),
+    ("discovery", &["cluster", "service", "net", "outbound"]),
     ("http", &["service", "command", "sql", "net"]),
-    ("cdc", &["http", "service", "store"]),
+    ("cdc", &["http", "service", "store", "outbound"]),
     (
         "quorlited",
         &[
@@ -45,9 +48,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client", &[]),
     ("run", &["client"]),
     ("quorlite", &["client", "command", "sql", "run"]),
-    ("bench", &["sqlite"]),
+    ("launcher", &[]),
+    ("bench", &["sqlite", "launcher"]),
     ("checkers", &["command"]),
-    ("chaos", &["command", "checkers"]),
+    ("chaos", &["command", "checkers", "launcher"]),
     (
         "sim",
         &[
@@ -75,7 +79,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store", "sim"]),
     ("rusqlite", &["sqlite", "bench", "sim", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "sim", "chaos"]),
-    ("hyper", &["http", "quorlite", "bench"]),
+    ("hyper", &["http", "client", "quorlite", "bench"]),
 ];
 
 /// The top-level modules of `store`, from lowest to highest. A module may use only the modules listed before it.
@@ -155,12 +159,12 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     if let Some(file) = tree.files().iter().find(|file| file.path == "xtask/Cargo.toml") {
         for dependency in parse_dependencies(&file.text)
             .iter()
-            .filter(|dependency| dependency.name != "anyhow")
+            .filter(|dependency| !["anyhow", "clap"].contains(&dependency.name))
         {
             findings.push(Finding::at(
                 file,
                 dependency.line,
-                format!("xtask may depend only on anyhow, not on `{}`", dependency.name),
+                format!("xtask may depend only on anyhow and clap, not on `{}`", dependency.name),
             ));
         }
     }
@@ -176,8 +180,9 @@ fn check_dependency(
 ) -> Option<String> {
     let name = dependency.name;
     if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
-        let is_allowed_for_tests = dependency.is_dev && *target == "sim" && ["store", "quorlited"].contains(&dir);
-        let is_forbidden = !is_allowed_for_tests && !allowed.contains(target);
+        let is_simulator_test = *target == "sim" && ["store", "quorlited"].contains(&dir);
+        let is_allowed_for_tests = dependency.is_dev && (is_simulator_test || *target == "launcher");
+        let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }
     let (_, allowed_dirs) = RESTRICTED_DEPENDENCIES.iter().find(|(external, _)| *external == name)?;

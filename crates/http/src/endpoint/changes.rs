@@ -5,36 +5,41 @@
 //! disk instead of in memory (invariant D12).
 
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::stream;
-use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
-use service::changes::{ChangeItem, ChangeReader};
-use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
+use hyper::{Method, StatusCode};
+use memory::{OutputBuffer, Share};
+use service::changes::{ChangeItem, ChangeReader, EventId};
+use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, TruncatedBody,
+    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, Ticket, TruncatedBody,
 };
 use tokio::time::Instant;
 
 use crate::ApiState;
-use crate::endpoint::{GET, GET_POST, sql};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, GET_POST, POST, json_route, sql};
+use crate::failure;
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
-use crate::live::Subscription;
+use crate::live::{MessageSource, Subscription};
 use crate::request::ApiRequest;
-use crate::response::{self, ApiResponse};
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route};
+use crate::response::ApiResponse;
 
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(handle_changes(request))),
     json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(handle_subscribe(request))),
+    json_route("/db/ticket", Exactly, POST, Permission::Query, |request| Box::pin(async move { handle_ticket(request) })),
 ];
+
+/// The lifetime of a ticket, unless the client sets `ttl`.
+const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
+const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
@@ -46,9 +51,6 @@ const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// is not woken for every single write.
 const BATCH_DELAY: Duration = Duration::from_millis(5);
 
-/// Once this many bytes of messages are ready, the stream sends them without reading further changes.
-const CHUNK_BYTES: usize = 64 * 1024;
-
 /// A stream yields to other streams after reading this many bytes of changes, even if the changes produced no messages.
 const TIME_SLICE_BYTES: u64 = 1024 * 1024;
 
@@ -58,34 +60,33 @@ const RECONNECT_DELAY_MS: u32 = 1000;
 const SSE_CONTENT_TYPE: &str = "text/event-stream";
 const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
-/// Handles `/db/changes`: streams the changes after the log index in `Last-Event-ID` or `from`. Without either, streams
+/// Handles `/db/changes`: streams the changes after the position in `Last-Event-ID` or `from`. Without either, streams
 /// only future changes.
 async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
-    let after = match request
-        .header("last-event-id")
-        .map(Cow::Borrowed)
+    let after = request.header("last-event-id").map(Cow::Borrowed);
+    let after = after
         .or_else(|| request.params.text("from"))
+        .map(|text| EventId::parse(&text));
+    if after == Some(None) {
+        let error = "from and Last-Event-ID must be the id of the last message that you have received, or a log index \
+                     such as the raft_index of a write";
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+    }
+    let (reader, cluster) = match request
+        .service()
+        .open_change_reader(&request.caller, after.flatten())
+        .await
     {
-        None => None,
-        Some(text) => match text.parse() {
-            Ok(index) => Some(index),
-            Err(_) => {
-                let error = "the from parameter must be the last log index that you have received, such as the raft_index \
-                     of a write";
-                return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
-            }
-        },
-    };
-    let reader = match request.service().open_change_reader(&request.caller, after).await {
-        Ok(reader) => reader,
+        Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
-        Err(error) => return response::operation_error(request, "", &error),
+        Err(error) => return failure::operation_error(request, "", &error),
     };
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_owned());
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         reader,
+        cluster,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
         feed: FeedEncoder::new(ChangeView::all()),
@@ -101,11 +102,66 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     let key = request.params.text("key").unwrap_or_default().into_owned();
-    match Subscription::subscribe(&request.state, &request.caller, read, &key).await {
+    match Subscription::subscribe(
+        request.service(),
+        &request.state.live_queries,
+        &request.caller,
+        read,
+        &key,
+    )
+    .await
+    {
         Ok(subscription) => make_streaming_response(request, subscription),
         Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
-        Err(error) => response::sql_error(request, &error),
+        Err(error) => failure::sql_error(request, &error),
     }
+}
+
+/// Handles `/db/ticket`: issues a ticket for the live query in `q`, or otherwise for the change feed of `tables`.
+fn handle_ticket(request: &ApiRequest) -> ApiResponse {
+    let ttl = request
+        .params
+        .text("ttl")
+        .map_or(Some(TICKET_TTL_DEFAULT), |ttl| common::duration::parse(&ttl));
+    let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
+    };
+    let scope = ticket_scope(request, if request.params.has_flag("q") { "q" } else { "tables" });
+    match request
+        .service()
+        .access()
+        .issue_ticket(&request.caller.identity, &scope, SystemTime::now() + ttl)
+    {
+        Ok(ticket) => {
+            let issued = serde_json::json!({"expires_in": ttl.as_secs(), "ticket": ticket});
+            ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
+        }
+        Err(denied) => failure::access_denied(denied),
+    }
+}
+
+/// Returns the request's ticket, if it has one and its endpoint accepts tickets. A POST request cannot use a ticket,
+/// because its query is in the body and would not be covered by the ticket's scope.
+pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
+    let text = request
+        .params
+        .text("ticket")
+        .filter(|_| request.method == Method::GET)?
+        .into_owned();
+    let scope = match request.uri.path() {
+        "/db/changes" => ticket_scope(request, "tables"),
+        "/db/subscribe" => ticket_scope(request, "q"),
+        _ => return None,
+    };
+    Some(Ticket { text, scope })
+}
+
+/// Returns the scope that restricts a ticket to the request's value of the parameter `name`.
+fn ticket_scope(request: &ApiRequest, name: &str) -> String {
+    format!(
+        "{name}={}",
+        request.params.bytes(name).unwrap_or_default().escape_ascii()
+    )
 }
 
 /// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
@@ -131,27 +187,10 @@ fn make_reconnect_response() -> ApiResponse {
     }
 }
 
-/// A source of messages for one client.
-pub(crate) trait MessageSource: Send + 'static {
-    /// Waits for the next messages. This method is cancel safe.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error message, which is sent to the client before the stream ends.
-    fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
-
-    /// Returns the log index from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<u64>;
-
-    /// Restricts future messages to what `identity` may read.
-    ///
-    /// Returns false if the source cannot apply the restriction, in which case the stream must end.
-    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
-}
-
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
+    cluster: u64,
     /// The tables that the client requested; empty means all tables.
     tables: Vec<String>,
     row_ids_only: bool,
@@ -165,10 +204,13 @@ impl ChangeSource {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
         while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
-            let mut memory = MemoryReservation::default();
-            let more = match self.reader.read_next(&self.feed.view, &mut memory) {
-                Ok(Some(ChangeItem::Group(group))) => self.feed.encode_group(&group),
-                Ok(Some(ChangeItem::Gap { from, to })) => vec![self.feed.encode_gap(from, to)],
+            let selection = Arc::clone(&self.feed.view);
+            let encode = |item| match item {
+                ChangeItem::Group(group) => self.feed.encode_group(&group),
+                ChangeItem::Gap { from, to } => Ok(vec![self.feed.encode_gap(from, to)]),
+            };
+            let more = match self.reader.encode_next(&*selection, encode) {
+                Ok(Some(more)) => more,
                 Ok(None) => break,
                 // Deliver the messages that precede the error first.
                 Err(_) if !messages.is_empty() => break,
@@ -205,14 +247,17 @@ impl MessageSource for ChangeSource {
         }
     }
 
-    fn position(&self) -> Option<u64> {
-        Some(self.reader.position())
+    fn position(&self) -> Option<EventId> {
+        Some(EventId {
+            cluster: Some(self.cluster),
+            index: self.reader.position(),
+        })
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
         let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
-        self.feed.view = ChangeView {
+        self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),
             includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
@@ -220,7 +265,7 @@ impl MessageSource for ChangeSource {
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,
-        };
+        });
         true
     }
 }
@@ -231,7 +276,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let open = OpenStream {
         state: Arc::clone(&request.state),
         credentials: request.caller.identity.credentials().cloned(),
-        client: request.caller.client,
+        ticket: parse_ticket(request),
         checked_at: Instant::now(),
         is_event_stream,
         has_begun: false,
@@ -240,7 +285,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (chunk, continues) = open.next_chunk().await?;
-        let chunk: Result<Bytes, TruncatedBody> = Ok(service::into_reserved_bytes(chunk));
+        let chunk: Result<Bytes, TruncatedBody> = Ok(chunk);
         Some((chunk, continues.then_some(open)))
     });
     let mut headers = HeaderMap::new();
@@ -263,7 +308,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
 struct OpenStream<S> {
     state: Arc<ApiState>,
     credentials: Option<Credentials>,
-    client: Option<SocketAddr>,
+    ticket: Option<Ticket>,
     /// When the permission was last checked.
     checked_at: Instant,
     is_event_stream: bool,
@@ -273,10 +318,10 @@ struct OpenStream<S> {
 
 impl<S: MessageSource> OpenStream<S> {
     /// Returns the next chunk and whether the stream continues after it, or `None` when the node is stopping.
-    async fn next_chunk(&mut self) -> Option<(Vec<u8>, bool)> {
+    async fn next_chunk(&mut self) -> Option<(Bytes, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
             // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
-            return Some((self.render_heartbeat(), true));
+            return Some((self.render_heartbeat().into(), true));
         }
         let mut stopping = self.state.subscribe_to_stop();
         let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
@@ -297,7 +342,7 @@ impl<S: MessageSource> OpenStream<S> {
                 _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
             }
             if Instant::now() >= next_heartbeat {
-                return Some((self.render_heartbeat(), true));
+                return Some((self.render_heartbeat().into(), true));
             }
         }
     }
@@ -310,56 +355,73 @@ impl<S: MessageSource> OpenStream<S> {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = self.state.service.access();
-        let admitted = access
-            .authorize(self.credentials.clone(), Permission::Query, self.client)
-            .await;
+        let admitted = match &self.ticket {
+            Some(ticket) => access.authorize_ticket(ticket, SystemTime::now()),
+            None => {
+                access
+                    .authorize(self.credentials.clone(), Permission::Query, None)
+                    .await
+            }
+        };
+        if admitted == Err(AccessDenied::InvalidTicket) {
+            return Err("the ticket has expired or was revoked; get a new one from /db/ticket");
+        }
         match admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
             true => Ok(()),
-            false => Err("this user no longer has permission to read the change feed"),
+            false => Err("this user no longer has permission to read this stream"),
         }
     }
 
-    /// Formats messages for sending, or fails if the formatted chunk does not fit in the node's read memory limit.
+    /// Formats messages for sending, or fails if the formatted chunk does not fit in memory.
     /// Without this check, many stalled clients could each keep a large chunk in memory.
-    fn try_render(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
+    fn try_render(&self, messages: &[FeedMessage]) -> Result<Bytes, String> {
         let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
         // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
         // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
-        let chunk = run_cpu_bound(bytes / 100, || self.render(messages));
-        MemoryReservation::default().try_set(chunk.len()).map(|()| chunk)
+        let mut chunk = OutputBuffer::new(Share::Results, CHUNK_BYTES.min(bytes as usize + 64));
+        chunk.begin_attempt();
+        run_cpu_bound(bytes / 100, || self.render(messages, &mut chunk));
+        chunk.end_attempt().map_err(|denial| denial.to_string())?;
+        Ok(chunk.take())
     }
 
-    fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 32).sum());
+    fn render(&self, messages: &[FeedMessage], bytes: &mut OutputBuffer) {
+        let position = self.source.position();
         for message in messages {
-            if self.is_event_stream {
-                if let Some(index) = message.resumes_after {
-                    bytes.extend_from_slice(format!("id: {index}\n").as_bytes());
-                }
-                bytes.extend_from_slice(b"data: ");
-            }
-            bytes.extend_from_slice(&message.json);
+            let id = position
+                .zip(message.resumes_after)
+                .map(|(id, index)| EventId { index, ..id });
+            let (head, json) = match (id, self.is_event_stream) {
+                (Some(id), true) => (format!("id: {id}\ndata: "), &message.json[..]),
+                // A change feed message is a non-empty JSON object. Insert the ID as its first field.
+                (Some(id), false) => (format!("{{\"id\":\"{id}\","), &message.json[1..]),
+                (None, true) => ("data: ".to_owned(), &message.json[..]),
+                (None, false) => (String::new(), &message.json[..]),
+            };
+            bytes.extend_from_slice(head.as_bytes());
+            bytes.extend_from_slice(json);
             bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
-        bytes
     }
 
-    /// Returns a heartbeat, which carries no message but includes the log index from which the client can resume, if
+    /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
     /// there is one.
     fn render_heartbeat(&self) -> Vec<u8> {
         match (self.source.position(), self.is_event_stream) {
-            (Some(index), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {index}\n\n").into_bytes(),
-            (Some(index), false) => format!("{{\"through\":{index}}}\n").into_bytes(),
+            (Some(id), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
+            (Some(id), false) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
             (None, true) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
             (None, false) => b"\n".to_vec(),
         }
     }
 
-    fn render_error(&self, error: &str) -> Vec<u8> {
-        let json = serde_json::json!({ "error": error }).to_string().into_bytes();
-        self.render(&[FeedMessage {
-            json,
+    fn render_error(&self, error: &str) -> Bytes {
+        let message = FeedMessage {
+            json: serde_json::json!({ "error": error }).to_string().into(),
             resumes_after: None,
-        }])
+        };
+        let mut chunk = OutputBuffer::default();
+        self.render(&[message], &mut chunk);
+        chunk.take()
     }
 }

@@ -14,24 +14,31 @@ mod message;
 mod results;
 pub mod socket;
 mod statement;
+mod stored_sql;
 mod stream;
+mod transport;
 
 use std::sync::Arc;
 
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
-use hyper::{Method, StatusCode};
-use service::{Caller, MemoryReservation, Permission, ResponseBody};
+use hyper::StatusCode;
+use memory::OutputBuffer;
+use service::session::KeyedRequest;
+use service::{Caller, Permission, ResponseBody};
 use tokio::sync::mpsc;
 
 use crate::ApiState;
-use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
-use crate::libsql::results::{HranaError, ResultFormat, ResultWriter};
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
+use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody};
+use crate::libsql::results::{ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
+use crate::libsql::transport::{
+    JSON_CONTENT_TYPE, ok_response, protocol_error_response, read_keyed_body, stopped_response,
+};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::PathMatch::Exactly;
-use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests;
@@ -55,12 +62,6 @@ pub const ROOT_ROUTES: &[ApiRoute] = &[json_route("/", Exactly, POST, Permission
     Box::pin(legacy::handle_statements(request))
 })];
 
-const GET: &[Method] = &[Method::GET];
-const POST: &[Method] = &[Method::POST];
-
-/// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
-const JSON_CONTENT_TYPE: &str = "application/json";
-
 /// The content type of a cursor response, which has one JSON object per line.
 const CURSOR_CONTENT_TYPE: &str = "text/plain";
 
@@ -75,39 +76,34 @@ fn version_probe_response(version: &str) -> ApiResponse {
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
 /// later requests.
 async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let parsed = message::parse_message(&body).and_then(|message: PipelineBody<'_>| {
         let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.into_requests()?))
+        Ok((stream.with_key(keyed), message.into_requests()?))
     });
     let (mut stream, requests) = match parsed {
         Ok(parsed) => parsed,
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
-    let mut out = b"{\"results\":[".to_vec();
-    let (mut memory, mut reserved) = (MemoryReservation::default(), Ok(()));
+    let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
     for (index, request) in requests.into_iter().enumerate() {
-        // Once a memory reservation fails, reject all later requests too. The rejected request may have been a BEGIN,
-        // and the statements that follow a BEGIN must not run outside their transaction.
-        reserved = reserved.and_then(|()| memory.try_set(out.len()));
         if index > 0 {
             out.push(b',');
         }
         let start = out.len();
         out.extend_from_slice(b"{\"type\":\"ok\",\"response\":");
-        let result = match &reserved {
-            Err(message) if request != StreamRequest::Close => Err(HranaError::new("RESPONSE_TOO_LARGE", message)),
-            _ => stream.handle_request(request, &mut out).await,
-        };
-        if let Err(error) = result {
+        if let Err(error) = stream.handle_request(request, &mut out).await {
             out.truncate(start);
             out.extend_from_slice(b"{\"type\":\"error\",\"error\":");
             error.write(&mut out);
         }
         out.push(b'}');
+    }
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
     }
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
     out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
@@ -116,26 +112,33 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
 
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
 async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
+    let (body, keyed) = match read_keyed_body(request).await {
+        Ok(read) => read,
+        Err(response) => return *response,
     };
     let parsed = message::parse_message(&body).and_then(|message: CursorBody<'_>| {
-        let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.into_steps()?))
+        let mut stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        let mut steps = message.into_steps()?;
+        let expanded = stream.expand_stored_sql(steps.iter_mut().map(|step| &mut step.statement.text));
+        expanded.map_err(|error| HranaProtocolError(error.message))?;
+        Ok((stream, steps))
     });
-    let (mut stream, steps) = match parsed {
+    let (stream, steps) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => return protocol_error_response(&error),
     };
     if stream.is_unchanged_by(&steps) {
         let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
-        return stream_cursor_response(state, caller, stream.into_state(), steps).await;
+        return stream_cursor_response(state, caller, stream.into_state(), keyed, steps).await;
     }
+    let mut stream = stream.with_key(keyed);
     let mut results = ResultWriter::new(ResultFormat::Cursor);
     stream.run_batch(steps, &mut results).await;
+    if let Err(error) = stream.finish().await {
+        return stopped_response(error);
+    }
     let mut lines = cursor_first_line(&stream);
-    lines.append(&mut results.json);
+    lines.extend_from_slice(&results.json);
     lines.extend_from_slice(CURSOR_LAST_LINE);
     ok_response(CURSOR_CONTENT_TYPE, lines)
 }
@@ -145,9 +148,11 @@ const CURSOR_LAST_LINE: &[u8] = b"{\"type\":\"replication_index\",\"replication_
 
 /// Returns the first line of a cursor response, which contains the baton (the encoded stream state) for the next
 /// request.
-fn cursor_first_line(stream: &HranaStream<'_>) -> Vec<u8> {
+fn cursor_first_line(stream: &HranaStream<'_>) -> OutputBuffer {
     let baton = stream.baton().unwrap_or_default();
-    format!("{{\"baton\":\"{baton}\",\"base_url\":null}}\n").into_bytes()
+    format!("{{\"baton\":\"{baton}\",\"base_url\":null}}\n")
+        .as_bytes()
+        .into()
 }
 
 /// Maximum number of response chunks buffered for the client. Reads wait while the buffer is full.
@@ -159,50 +164,35 @@ async fn stream_cursor_response(
     state: Arc<ApiState>,
     caller: Caller,
     stream: stream::StreamState,
+    keyed: Option<Box<KeyedRequest>>,
     steps: Vec<BatchStep>,
 ) -> ApiResponse {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
     let mut work = Box::pin(async move {
-        let mut stream = HranaStream::resume(&state.service, &caller, stream);
+        let mut stream = HranaStream::resume(&state.service, &caller, stream).with_key(keyed);
         results.json = cursor_first_line(&stream);
         stream.run_batch(steps, &mut results).await;
         results.json.extend_from_slice(CURSOR_LAST_LINE);
-        results.json
+        (stream.finish().await, results.json)
     });
     // If the batch finishes before the first chunk is full, send a complete body instead of streaming.
     let first = tokio::select! {
         biased;
-        body = &mut work => return ok_response(CURSOR_CONTENT_TYPE, body),
+        (finished, body) = &mut work => {
+            return finished.map_or_else(stopped_response, |()| ok_response(CURSOR_CONTENT_TYPE, body));
+        }
         first = chunks.recv() => first,
     };
     tokio::spawn(async move {
-        let rest = work.await;
+        // It is too late to change the status. Each failed step has its error in the body.
+        let (_, mut rest) = work.await;
         // Sending fails only if the client has disconnected, so the error can be ignored.
-        sender.send(Ok(rest.into())).await.ok();
+        sender.send(Ok(rest.take())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
     ApiResponse {
         payload: ResponseBody::Stream(Box::pin(iter(first).chain(rest))).into(),
         ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
-    }
-}
-
-fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
-    ApiResponse {
-        content_type,
-        payload: body.into(),
-        ..ApiResponse::empty(StatusCode::OK)
-    }
-}
-
-/// Returns the response for a protocol violation. The message appears in both `error` and `message`, because different
-/// clients read different fields.
-fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse {
-    let text = error.to_string();
-    let body = serde_json::json!({ "error": text, "message": text, "code": "HRANA_PROTO_ERROR" });
-    ApiResponse {
-        status: StatusCode::BAD_REQUEST,
-        ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
     }
 }

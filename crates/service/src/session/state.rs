@@ -54,6 +54,9 @@ pub struct SessionState {
     /// Whether a commit has dropped a TEMP table, and the client has not been told yet.
     #[prost(bool, tag = "21")]
     pub(super) has_lost_temp_table: bool,
+    /// The number of times that statements were sent to the open transaction.
+    #[prost(uint64, tag = "15")]
+    pub(super) statement_number: u64,
 }
 
 impl SessionState {
@@ -77,6 +80,7 @@ impl SessionState {
         if token.is_none() {
             self.savepoints.clear();
             (self.has_unsent_settings, self.is_aborted, self.has_temp_table) = (false, false, false);
+            self.statement_number = 0;
         }
     }
 

@@ -18,11 +18,11 @@ use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
 
+use crate::allowlist::{self, AllowedOn};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
-use crate::limits::{self, AllowedOn};
+use crate::identifier;
 use crate::opened_tables::TableNames;
-use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
@@ -287,7 +287,7 @@ impl ReadAuthorizer {
             tables: OnceLock::new(),
             table_names: Mutex::default(),
         });
-        limits::remove_forbidden_modules(connection, AllowedOn::Readers);
+        allowlist::remove_forbidden_modules(connection, AllowedOn::Readers);
         let shared = Arc::clone(&authorizer);
         connection
             .authorizer(Some(move |context: AuthContext<'_>| shared.authorize(&context.action)))
@@ -366,7 +366,7 @@ impl ReadAuthorizer {
         }
         let opened = table_names.opened_by(statement)?;
         let unlisted = (opened.has_other_virtual_table && self.tables.get().is_some()).then_some("(virtual)");
-        for table_name in opened.names.into_iter().chain(unlisted) {
+        for table_name in opened.names.iter().map(String::as_str).chain(unlisted) {
             let read = AuthAction::Read {
                 table_name,
                 column_name: "",
@@ -392,7 +392,7 @@ impl ReadAuthorizer {
     pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
         let listed = self.tables.get();
         let is_protected = |name: &str| {
-            listed.is_some() || system_tables::is_system_table(name) || system_tables::is_application_table(name)
+            listed.is_some() || identifier::is_system_table(name) || identifier::is_application_table(name)
         };
         let virtual_tables = listed.map_or(&[][..], |tables| tables);
         *self.table_names.lock() = self.bypass(|| TableNames::load(cached_connection, is_protected, virtual_tables))?;
@@ -464,17 +464,17 @@ impl AuthorizerState {
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            AuthAction::Read { table_name, .. } if limits::table_allowed_on(table_name) == AllowedOn::Neither => {
+            AuthAction::Read { table_name, .. } if allowlist::table_allowed_on(table_name) == AllowedOn::Neither => {
                 return self.deny(DenyReason::Table((*table_name).to_owned()));
             }
-            AuthAction::Read { table_name, .. } if system_tables::is_application_table(table_name) => {
+            AuthAction::Read { table_name, .. } if identifier::is_application_table(table_name) => {
                 self.has_application_table = true;
                 if !self.allows_application_tables {
                     return self.deny(DenyReason::Table((*table_name).to_owned()));
                 }
             }
             AuthAction::Function { function_name }
-                if limits::function_allowed_on(function_name) == AllowedOn::Neither =>
+                if allowlist::function_allowed_on(function_name) == AllowedOn::Neither =>
             {
                 return Authorization::Deny;
             }

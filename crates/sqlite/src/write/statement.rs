@@ -11,53 +11,17 @@
 use std::cell::OnceCell;
 
 use command::request::Statement as Text;
+use sql::Setting;
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::values::{Bindings, ReportedCount};
 use crate::write::alter_column::AlterColumn;
-use crate::write::authorizer::{RESERVED_NAME_MESSAGE, Setting};
-use crate::write::engine::StatementFlags;
-use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput};
-use crate::write::values::{Bindings, ReportedCount};
-
-/// The result of a statement. Node failures are reported separately (invariant D4).
-pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
-
-/// What is known about a statement before it runs.
-#[derive(Clone, Copy)]
-pub(super) struct StatementTraits {
-    pub(super) flags: StatementFlags,
-    pub(super) is_explain: bool,
-    /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
-    pub(super) is_read: bool,
-    /// Whether another statement follows in the same SQL string.
-    pub(super) has_more: bool,
-}
-
-/// Manages the savepoints around the statements of a SQL string.
-pub(super) trait StatementScope {
-    /// Returns whether `tail`, the SQL after a statement, must be executed too.
-    fn has_statement(tail: &str) -> bool;
-
-    /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
-    /// is not called.
-    fn begin_statement(
-        &mut self,
-        executor: &EntryExecutor<'_>,
-        info: StatementTraits,
-    ) -> Result<Option<SqlError>, Error>;
-
-    /// Called after a statement has run for `steps` VM steps. Returns the statement's final result.
-    fn end_statement(
-        &mut self,
-        _executor: &EntryExecutor<'_>,
-        _info: StatementTraits,
-        _steps: u32,
-        outcome: StatementOutcome,
-    ) -> Result<StatementOutcome, Error> {
-        Ok(outcome)
-    }
-}
+use crate::write::authorizer::RESERVED_NAME_MESSAGE;
+use crate::write::context::StatementFlags;
+use crate::write::execute::{
+    EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementScope, StatementTraits,
+};
 
 /// A statement that is ready to run.
 enum Program<'c, 'q> {
@@ -102,11 +66,9 @@ impl<'a> EntryExecutor<'a> {
             }
             let sql = &rest[..rest.len() - tail.len()];
             let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
-            let steps = match program {
-                Program::Sqlite(statement) => statement.steps(),
-                Program::Empty | Program::AlterColumn(_) => 0,
-            };
-            match scope.end_statement(self, info, steps, outcome)? {
+            // Return the statement to the cache before the scope can roll back and clear that cache.
+            drop(program);
+            match scope.end_statement(self, info, outcome)? {
                 Err(failure) => return self.classify_failure(failure),
                 Ok(output) if !info.has_more => return Ok(Ok(output)),
                 // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
@@ -136,6 +98,9 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<StatementOutcome, Error> {
         let (engine, flags) = (self.engine, info.flags);
         self.flags = self.flags.union(flags);
+        if flags.has(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
+            self.flags = self.flags.union(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
+        }
         self.reply_truncated = false;
         // Write out the changes that virtual tables have buffered for earlier statements. The changes must be captured
         // under the old schema, and must not be attributed to a savepoint that can be rolled back without them.
@@ -191,9 +156,6 @@ impl<'a> EntryExecutor<'a> {
             engine.increment_schema_version()?;
         }
         engine.reload_schema(flags)?;
-        if flags.has(StatementFlags::SCHEMA) {
-            self.schema_bytes_left = self.schema_bytes_left.saturating_sub(engine.schema_bytes()?);
-        }
         Ok(outcome)
     }
 
@@ -208,7 +170,7 @@ impl<'a> EntryExecutor<'a> {
                 let is_enforced = self.engine.context.settings().has(Setting::ForeignKeys);
                 wanted = wanted.with(Setting::ForeignKeys, is_enforced);
             }
-            if let Some(error) = self.engine.check_settings(wanted)? {
+            if let Some(error) = self.engine.check_settings(wanted, self.flags)? {
                 return Ok(Some(error));
             }
             self.engine.apply_settings(wanted)?;

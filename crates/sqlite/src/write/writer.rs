@@ -27,24 +27,27 @@ use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, 
 use command::rows::CellRef;
 use command::{Position, entry, fault};
 use rusqlite::Connection;
+use sql::Setting;
 
+use crate::allowlist::{self, AllowedOn};
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
-use crate::ffi::statement::to_sql_error;
-use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
-use crate::ffi::{functions, savepoints, vfs};
-use crate::limits::{self, AllowedOn};
-use crate::open::{self, DatabaseOptions, SqlLimits};
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
+use crate::ffi::{functions, hooks, savepoints, vfs};
+use crate::integrity::{self, CheckDepth};
+use crate::interrupt::{Interrupt, STEPS_PER_POLL};
+use crate::limits::SqlLimits;
+use crate::open::{self, DatabaseOptions};
+use crate::row_changes::EncodedGroup;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, LastClosedBy, WalFile};
-use crate::write::authorizer::ATTACH_UNSUPPORTED_MESSAGE;
-use crate::write::authorizer::{self, EnabledSettings, Setting};
-use crate::write::changes::EncodedGroup;
-use crate::write::engine::{Engine, StatementFlags, WriterContext};
+use crate::wal::{self, LastClosedBy};
+use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
+use crate::write::checkpoint::{self, WalFile};
+use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
-use crate::write::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::write::script::{ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
@@ -186,18 +189,18 @@ impl DatabaseWriter {
     /// Clears the statement cache, because SQLite compiles some statements differently when a preupdate hook is
     /// installed.
     pub fn set_change_capture(&mut self, is_on: bool) {
-        let row_changes = &self.context.row_changes;
+        let row_changes = &self.context.callbacks.row_changes;
         if row_changes.is_enabled() == is_on {
             return;
         }
         row_changes.set_enabled(is_on, self.path.parent().unwrap_or(Path::new("")));
         self.cached_connection.clear_cache();
-        connection::install_preupdate_hook(self.cached_connection.connection(), &self.context);
+        hooks::install_preupdate_hook(self.cached_connection.connection(), &self.context.callbacks);
     }
 
     /// Returns whether row changes are captured.
     pub fn captures_changes(&self) -> bool {
-        self.context.row_changes.is_enabled()
+        self.context.callbacks.row_changes.is_enabled()
     }
 
     /// Drains the row changes captured since the last call, which belong to the entry at `index`, and passes them to
@@ -207,9 +210,10 @@ impl DatabaseWriter {
     ///
     /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
     pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        match self.context.row_changes.is_enabled() {
+        match self.context.callbacks.row_changes.is_enabled() {
             true => self
                 .context
+                .callbacks
                 .row_changes
                 .drain_groups(index, self.state.clock_us, on_group),
             false => Ok(()),
@@ -301,7 +305,7 @@ impl DatabaseWriter {
         };
         if let Some(session) = &request.session {
             let wanted = self.settings.overridden_by(session);
-            if let Some(error) = engine.check_settings(wanted)? {
+            if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
                 let (reply, effect) = (error.into(), self.state.effect);
                 return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
             }
@@ -389,11 +393,20 @@ impl DatabaseWriter {
     /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
     /// roll back.
     pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
+        self.commit_with(|_| {})
+    }
+
+    /// Like [`Self::commit`], but calls `before_commit` after the transaction's last row change and before the commit
+    /// takes effect. This is the earliest time at which [`Self::take_changes`] is complete, because a virtual table can
+    /// write during COMMIT, e.g. for an FTS4 `automerge`. `before_commit` must not run SQL.
+    pub fn commit_with(&mut self, before_commit: impl FnOnce(&Self)) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
         engine.with_internal("write sqlite_quorlite", |cached_connection| {
             system_tables::write_state(cached_connection, &self.state)
         })?;
-        if let Err(error) = engine.try_run_internal("COMMIT")? {
+        engine.cache_shadow_table_columns()?;
+        let commit = || engine.try_run_internal("COMMIT");
+        if let Err(error) = hooks::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
             return Ok(Err(error));
         }
         // The commit succeeded, so SQLite recovered from any allocation or file creation that failed during the
@@ -409,7 +422,7 @@ impl DatabaseWriter {
     /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
     /// the settings.
     pub fn rollback(&mut self) -> Result<(), Error> {
-        self.context.row_changes.clear();
+        self.context.callbacks.row_changes.clear();
         if !self.engine().is_rolled_back() {
             self.engine().run_internal("ROLLBACK")?;
         }
@@ -469,13 +482,13 @@ impl DatabaseWriter {
 
     /// Returns the number of WAL bytes in use after the last commit.
     pub fn wal_bytes(&self) -> u64 {
-        let count = u64::from(self.context.wal_frames.load(Relaxed));
+        let count = u64::from(self.context.callbacks.wal_frames.load(Relaxed));
         wal::WAL_HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
     }
 
     /// Returns the number of frames in the WAL after the last commit.
     pub fn wal_frames(&self) -> u32 {
-        self.context.wal_frames.load(Relaxed)
+        self.context.callbacks.wal_frames.load(Relaxed)
     }
 
     /// Checkpoints the frames that the background checkpointer has not copied yet. Must be called between batches. If
@@ -487,7 +500,7 @@ impl DatabaseWriter {
     /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (invariant D5).
     pub fn finish_checkpoint(&mut self) -> Result<Option<CheckpointProgress>, Error> {
         let applied = self.committed.applied;
-        let progress = wal::checkpoint_passive(self.cached_connection.connection())?;
+        let progress = checkpoint::checkpoint_passive(self.cached_connection.connection())?;
         if progress.is_some_and(|progress| progress.log_frames > 0 && !progress.is_blocked_by_reader()) {
             self.durable_position = self.durable_position.max(applied);
         }
@@ -531,6 +544,30 @@ impl DatabaseWriter {
         self.engine().run_internal_with_values(sql, values)
     }
 
+    /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CorruptDatabase`] if corruption remains, or [`Error::Sqlite`]. The database is then unchanged, and the
+    /// writer must not be used again.
+    pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
+        self.begin()?;
+        let rebuilt = self.without_authorizer(|connection| {
+            integrity::reindex_all(connection)?;
+            integrity::check_integrity(connection, CheckDepth::Indexes, 1)
+        });
+        let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
+        let failed = |message| Error::CorruptDatabase {
+            what: "rebuild the indexes".to_owned(),
+            message,
+        };
+        if let Some(problem) = report.corruption.into_iter().next() {
+            return Err(failed(problem));
+        }
+        self.commit()?.map_err(|error| failed(error.message))?;
+        self.make_durable().map(drop)
+    }
+
     /// Runs an internal query and passes each row to `on_row`. Any error is a node failure.
     pub(crate) fn query_internal(
         &self,
@@ -540,7 +577,7 @@ impl DatabaseWriter {
     ) -> Result<(), Error> {
         self.engine()
             .with_internal(format_args!("run `{sql}`"), |cached_connection| {
-                system_tables::for_each_row(cached_connection, sql, values, on_row)
+                cached_connection.for_each_row(sql, values, on_row)
             })
     }
 
@@ -574,7 +611,7 @@ impl DatabaseWriter {
         let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
         let mut connection = open::open_writer(&self.path, &self.options).map_err(explain_failure)?;
         install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
-        connection::install_preupdate_hook(&connection, &self.context);
+        hooks::install_preupdate_hook(&connection, &self.context.callbacks);
         self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
         let initial_settings = EnabledSettings::default().with(Setting::ForeignKeys, self.options.foreign_keys);
         self.context.set_settings(initial_settings);
@@ -659,13 +696,13 @@ pub(crate) fn install_callbacks(
     options: &DatabaseOptions,
     context: &Arc<WriterContext>,
 ) -> Result<(), Error> {
-    let random = Arc::clone(context);
+    let random = Arc::clone(&context.callbacks);
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     options.extensions.install_for_writes(connection, &random)?;
-    functions::install_functions(connection, context)?;
-    connection::install_hooks(connection, context);
-    savepoints::install(connection, context)?;
-    limits::remove_forbidden_modules(connection, AllowedOn::Both);
+    functions::install_functions(connection, &context.callbacks)?;
+    hooks::install_hooks(connection, &context.callbacks);
+    savepoints::install(connection, &context.callbacks)?;
+    allowlist::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {

@@ -39,7 +39,7 @@ use command::changes::ChangeGroup;
 use command::entry::ClusterSettings;
 use parking_lot::Mutex;
 use prost::Message;
-use sqlite::EncodedGroup;
+use sqlite::{DatabaseWriter, EncodedGroup, SqlError};
 use tokio::sync::watch;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -110,7 +110,8 @@ struct Shared {
 struct Segment {
     /// The index that precedes the first entry in this file.
     after: u64,
-    /// Index of the last entry in this file.
+    /// Index of the last entry in this segment. The file also contains later entries if the next segment was imported
+    /// from a node that started it at an earlier index. Those entries must be read from the next segment.
     through: u64,
     /// Length of the file in bytes, excluding the frames of an uncommitted transaction.
     bytes: u64,
@@ -128,6 +129,18 @@ struct Segment {
 impl Segment {
     fn path(&self, dir: &Path) -> PathBuf {
         transfer::segment_path(dir, self.after)
+    }
+
+    /// Reads the file, and counts this segment's entries after index `after` that have changes.
+    fn count_after(&self, dir: &Path, after: u64) -> io::Result<u64> {
+        let mut frames = FrameReader::new(File::open(self.path(dir))?, HEADER_BYTES as u64..self.bytes);
+        let mut count = 0;
+        while let Some((group, has_content)) = frames.read_group_header()?
+            && group.index <= self.through
+        {
+            count += u64::from(group.index > after && !group.has_more && has_content);
+        }
+        Ok(count)
     }
 
     fn encode_header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
@@ -237,11 +250,7 @@ impl ChangeLog {
         let later = segments.get(i.map_or(0, |i| i + 1)..).unwrap_or_default();
         let mut count = later.iter().map(|segment| segment.groups).sum();
         if let Some(segment) = i.map(|i| segments[i]).filter(|segment| segment.through > after) {
-            let file = File::open(segment.path(&self.0.dir))?;
-            let mut frames = FrameReader::new(file, HEADER_BYTES as u64..segment.bytes);
-            while let Some((group, has_content)) = frames.read_group_header()? {
-                count += u64::from(group.index > after && !group.has_more && has_content);
-            }
+            count += segment.count_after(&self.0.dir, after)?;
         }
         Ok(count)
     }
@@ -472,7 +481,7 @@ impl ChangeWriter {
     }
 
     /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
-    /// a batch, or a reset, i.e. the replacement of the whole database.
+    /// a batch, or a reset.
     fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
@@ -482,6 +491,17 @@ impl ChangeWriter {
         ) {
             self.discard_changes(&error);
         }
+    }
+
+    fn append_reset(&mut self, before: (u64, i64), index: u64) {
+        info!(index, "resetting the change feed");
+        let reset = ChangeGroup {
+            index,
+            clock_us: before.1,
+            is_reset: true,
+            ..ChangeGroup::default()
+        };
+        self.append_marker(before, &reset);
     }
 
     /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
@@ -610,6 +630,31 @@ impl ChangeWriter {
     }
 }
 
+/// Returns the index and the timestamp of the last committed entry.
+fn last_committed(writer: &DatabaseWriter) -> (u64, i64) {
+    let committed = writer.committed();
+    (committed.applied.map_or(0, |at| at.index), committed.clock_us)
+}
+
+/// Moves the row changes captured since the last call from the SQLite connection to the change log. Discards them if
+/// there is no change log, as in point-in-time recovery.
+///
+/// `next` is the index of the entry that is about to be marked as applied by [`Applier::set_applied`]. Most entries
+/// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
+/// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
+/// marked any entry yet, the changes are therefore attributed to `next`.
+fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, next: u64) {
+    let Some(changes) = changes else {
+        writer.take_changes(next, |_| Ok(())).ok();
+        return;
+    };
+    let (before, applied) = (last_committed(writer), writer.state().applied.map_or(0, |at| at.index));
+    let entry = if applied == before.0 { next } else { applied };
+    if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
+        changes.discard_changes(&error);
+    }
+}
+
 impl Applier {
     /// Sets the destination for captured row changes.
     pub(crate) fn set_change_writer(&mut self, changes: ChangeWriter) {
@@ -632,50 +677,32 @@ impl Applier {
             return;
         };
         if open.writer.captures_changes() {
-            let committed = open.writer.committed();
-            let applied = committed.applied.map_or(0, |at| at.index);
-            if let Err(error) = changes.resume(applied, committed.clock_us) {
+            let (applied, clock_us) = last_committed(&open.writer);
+            if let Err(error) = changes.resume(applied, clock_us) {
                 warn!(%error, "could not resume writing the change log");
             }
         }
     }
 
-    /// Moves the row changes captured since the last call from the SQLite connection to the change log.
-    ///
-    /// `next` is the index of the entry that is about to be marked as applied by [`Self::set_applied`]. Most entries
-    /// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
-    /// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
-    /// marked any entry yet, the changes are therefore attributed to `next`.
+    /// Moves the row changes captured since the last call to the change log; see [`collect_changes`].
     pub(super) fn collect_changes(&mut self, next: u64) {
-        let Some(open) = &self.open else { return };
-        let Some(changes) = &mut self.changes else {
-            // There is no change log during point-in-time recovery, so discard the changes.
-            open.writer.take_changes(next, |_| Ok(())).ok();
-            return;
-        };
-        let index = |at: Option<command::Position>| at.map_or(0, |at| at.index);
-        let (committed, applied) = (open.writer.committed(), index(open.writer.state().applied));
-        let before = (index(committed.applied), committed.clock_us);
-        let entry = if applied == before.0 { next } else { applied };
-        let result = open
-            .writer
-            .take_changes(entry, |group| changes.append_group(before, entry, group));
-        if let Err(error) = result {
-            changes.discard_changes(&error);
+        if let Some(open) = &self.open {
+            collect_changes(&open.writer, self.changes.as_mut(), next);
         }
     }
 
-    /// Writes the row changes of the current transaction to the change log, before the transaction commits. `through`
-    /// is the index of the transaction's last entry.
-    pub(super) fn write_changes(&mut self, through: u64) {
-        self.collect_changes(through);
-        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
-            && open.writer.captures_changes()
-        {
-            let committed = open.writer.committed();
-            let before = (committed.applied.map_or(0, |at| at.index), committed.clock_us);
-            changes.finish_batch(before, through);
-        }
+    /// Commits the SQLite transaction, whose last entry is `through`. Its row changes are written to the change log
+    /// before the commit takes effect, and stay invisible to readers until [`Self::publish_changes`].
+    pub(super) fn commit_with_changes(&mut self, through: u64) -> Result<Result<(), SqlError>, sqlite::Error> {
+        let mut changes = self.changes.take();
+        let committed = self.database_mut().writer.commit_with(|writer| {
+            collect_changes(writer, changes.as_mut(), through);
+            if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
+                changes.finish_batch(last_committed(writer), through);
+            }
+        });
+        self.changes = changes;
+        committed
     }
 
     /// Makes the changes of the committed transaction visible to readers.
@@ -713,25 +740,25 @@ impl Applier {
         }
     }
 
-    /// Appends a reset marker to notify readers that entry `index` has replaced the database.
-    pub(super) fn append_reset_marker(&mut self, index: u64) {
-        let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
-            return;
-        };
-        if !open.writer.captures_changes() {
-            return;
+    /// Makes entry `index` of the current transaction a reset, at which readers must rebuild their copies.
+    pub(super) fn append_reset(&mut self, index: u64) {
+        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
+            && open.writer.captures_changes()
+        {
+            changes.append_reset(last_committed(&open.writer), index);
         }
-        let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
-        let clock_us = open.writer.committed().clock_us;
-        let reset = ChangeGroup {
-            index,
-            clock_us,
-            is_reset: true,
-            ..ChangeGroup::default()
-        };
-        changes.append_marker((before, clock_us), &reset);
-        changes.finish_batch((before, clock_us), index);
-        changes.publish(index);
-        info!(index, "reset the change feed because the database was replaced");
+    }
+
+    /// Publishes a reset for entry `index`, which has replaced the database.
+    pub(super) fn publish_reset(&mut self, index: u64) {
+        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
+            && open.writer.captures_changes()
+        {
+            let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
+            let before = (before, open.writer.committed().clock_us);
+            changes.append_reset(before, index);
+            changes.finish_batch(before, index);
+            changes.publish(index);
+        }
     }
 }

@@ -16,7 +16,9 @@ use std::sync::atomic::Ordering;
 use command::entry::{Command, CommandAction, LoadFormat};
 use command::request::WriteReply;
 use command::{Position, fault};
+use memory::Share;
 use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
+use tokio::time::Instant;
 
 use crate::apply::load::{LoadOutcome, as_load};
 use crate::apply::{
@@ -104,8 +106,12 @@ impl Applier {
         }
         let own_limit = self.options.limits.entry_memory_max;
         let writer = &mut self.database_mut().writer;
-        writer.set_memory_limit(memory_bytes_max.min(own_limit));
+        // Only a write that can still be discarded is limited to its share. A committed entry may take more.
+        let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
+        writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
+        let started_at = Instant::now();
         let reply = self.execute_with_retries(&entry);
+        self.record_apply_time(started_at);
         self.database_mut().writer.set_memory_limit(own_limit);
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);
@@ -119,6 +125,20 @@ impl Applier {
         Ok(match is_last || batch.reply_bytes >= REPLIES_BYTES_MAX {
             true => BatchStep::ExecutedLast,
             false => BatchStep::Executed,
+        })
+    }
+
+    /// Sets [`Command::has_error`] in the last entry of the open batch if that entry returned an error. Returns the
+    /// updated command, which the caller must propose instead of the original, so that the batch matches the log.
+    pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
+        let batch = self.open_batch.as_mut()?;
+        let (EntryBody::Command(command), reply) = (&mut batch.entries.last_mut()?.body, batch.replies.last()?) else {
+            return None;
+        };
+        let has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
+        has_error.then(|| {
+            Arc::make_mut(command).has_error = true;
+            Arc::clone(command)
         })
     }
 

@@ -36,7 +36,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     let copied_node = open(elsewhere.clone(), &cluster.network).await.expect("it starts");
     assert_ne!(copied_node.peer().id, original.peer().id);
     assert_eq!(copied_node.former_member(), Some(original.peer()));
-    assert_eq!(read_ids(&copied_node).await, []);
+    assert_eq!(read_ids(&copied_node).await.len(), 0);
     // A request that claims the original node has moved to the copy's address is rejected.
     let moved = Peer {
         address: copied_node.peer().address.clone(),

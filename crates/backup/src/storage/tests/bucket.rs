@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use common::config_file::ConfigObject;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
 use crate::Error;
-use crate::config::ConfigObject;
 use crate::storage::{BackupMetadata, Destination, ListedObject, ObjectUpload};
 use crate::testing::{BUCKET_NAME, Fault, Object, TestBucket};
 

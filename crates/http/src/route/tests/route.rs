@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use service::{Permission, Permissions, VERSION};
 
-use crate::endpoint::ROUTES;
-use crate::route::{ApiRoute, dispatch};
+use crate::endpoint::ApiRoute;
+use crate::route::{ROUTES, dispatch};
 use crate::tests::TestServer;
 
 const OK: u16 = 200;
@@ -243,6 +243,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/", Permission::Query),
     ("/db/changes", Permission::Query),
     ("/db/subscribe", Permission::Query),
+    ("/db/ticket", Permission::Query),
     ("/", Permission::Public),
     ("/console", Permission::Public),
     ("/console", Permission::Ui),
@@ -373,6 +374,13 @@ async fn permission_grants_only_its_own_routes() {
                 permission => Permissions::from_name(name).unwrap().allows(*permission),
             };
             assert_eq!(response.status != 401, is_allowed, "{name}: {path}");
+            let missing = match (permission, name) {
+                (Permission::Request, "query") => "execute",
+                (Permission::Request, _) => "query",
+                (permission, _) => permission.name(),
+            };
+            let error = format!("permission denied: this request requires the \"{missing}\" permission\n");
+            assert_eq!(response.body != error, is_allowed, "{name}: {path}");
         }
     }
 }

@@ -22,6 +22,7 @@
 //!   the entries that it followed on the leader.
 //! * Clients take turns, so one client's backlog delays another client by at most one write.
 
+mod active;
 mod batch;
 pub(super) mod proposer;
 
@@ -34,6 +35,7 @@ use std::time::Duration;
 
 use command::entry::{Command, CommandAction};
 use command::request::{KeyOrigin, Statement, WriteReply};
+use memory::{Reservation, Share};
 use parking_lot::Mutex;
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};
@@ -42,10 +44,17 @@ use tokio::time::{Instant, timeout_at};
 use crate::error::Error;
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::node::{Inner, Node};
-use crate::raft::proposal::{ProposalBudget, ProposalPermit, command_size};
+use crate::raft::proposal::{COMMAND_BYTES_MAX, command_size};
+
+pub use active::ActiveWrite;
 
 /// How often a request that is past its timeout checks whether its statements are still running.
 const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Maximum number of requests in the queue. The node can apply this many small writes in about 200 ms.
+const REQUESTS_MAX: usize = 16 * 1024;
+
+const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; try again later");
 
 /// How the leader schedules a write.
 #[derive(Clone, Copy, Debug)]
@@ -68,21 +77,6 @@ impl Default for WriteOptions {
     }
 }
 
-/// A write that is waiting or executing on the leader, and can still be canceled.
-#[derive(Clone, Debug)]
-pub struct ActiveWrite {
-    /// The ID for [`Node::cancel_write`].
-    pub id: u64,
-    /// The SQL of all statements, joined with semicolons.
-    pub sql: String,
-    /// The client's address; `None` for a forwarded or internal write.
-    pub client: Option<SocketAddr>,
-    /// Time since the write entered the queue.
-    pub age: Duration,
-    /// False while the write is waiting for other writes.
-    pub is_running: bool,
-}
-
 /// A request's result, and its command, so that the caller can send the command to another node.
 pub(super) type Completion = (Result<WriteReply, Error>, Arc<Command>);
 
@@ -91,7 +85,7 @@ pub(crate) struct WriteQueue {
     state: Mutex<QueueState>,
     /// Wakes the proposer task.
     submitted: Notify,
-    budget: ProposalBudget,
+    submitted_count: AtomicU64,
     last_id: AtomicU64,
     /// The memory that a quorum of voters can give to one write, in bytes.
     quorum_memory_bytes: AtomicI64,
@@ -107,6 +101,8 @@ struct QueueState {
     /// The client that was served last.
     last_client_id: u64,
     running: Option<RunningRequest>,
+    /// Writes that can be listed and canceled although they are not in the queue yet, by ID.
+    unqueued: BTreeMap<u64, active::UnqueuedWrite>,
 }
 
 /// Identifies a request. Tickets are ordered by client and then by arrival.
@@ -125,7 +121,7 @@ struct Request {
     deadline: Instant,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
-    _permit: ProposalPermit,
+    _memory: Reservation,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,7 +160,7 @@ impl WriteQueue {
         Self {
             state: Mutex::default(),
             submitted: Notify::new(),
-            budget: ProposalBudget::new(),
+            submitted_count: AtomicU64::new(0),
             last_id: AtomicU64::new(0),
             quorum_memory_bytes: AtomicI64::new(i64::MAX),
         }
@@ -173,7 +169,7 @@ impl WriteQueue {
     /// Returns the number of requests so far. A caller can compare two readings to find out whether other clients are
     /// also writing.
     pub(super) fn submitted_count(&self) -> u64 {
-        self.budget.acquired_count()
+        self.submitted_count.load(Ordering::Relaxed)
     }
 
     /// Limits the memory of a write to the highest value that a majority of `voter_limits` reach, so that a quorum can
@@ -183,6 +179,19 @@ impl WriteQueue {
         let median = voter_limits.get(voter_limits.len().saturating_sub(1) / 2);
         self.quorum_memory_bytes
             .store(median.copied().unwrap_or(i64::MAX), Ordering::Relaxed);
+    }
+
+    /// Reserves memory for a command of `bytes` bytes, which is kept both encoded and decoded.
+    fn reserve(&self, bytes: usize) -> Result<Reservation, Error> {
+        // A follower receives, logs and decodes an entry as a whole, so a quorum needs room for several copies.
+        let quorum_bytes = usize::try_from(self.quorum_memory_bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+        let limit = COMMAND_BYTES_MAX
+            .min(Share::Writes.reservation_max() / 2)
+            .min(quorum_bytes / 8);
+        if bytes > limit {
+            return Err(Error::TooLarge { bytes, limit });
+        }
+        Share::Writes.reserve(2 * bytes).map_err(|_| QUEUE_FULL_ERROR)
     }
 
     fn next_id(&self) -> u64 {
@@ -289,41 +298,6 @@ impl Node {
         self.inner.write_queue.next_id()
     }
 
-    /// Returns the writes that are waiting or executing on this node.
-    pub fn active_writes(&self) -> Vec<ActiveWrite> {
-        let state = self.inner.write_queue.state.lock();
-        let active = state.requests.iter().filter(|(_, request)| request.is_cancelable());
-        let describe = |(ticket, request): (&Ticket, &Request)| {
-            let texts: Vec<&str> = request.command.statements().map(|text| text.sql.as_str()).collect();
-            let sql = match &request.command.action {
-                Some(CommandAction::Load(_)) => "(load)".to_owned(),
-                _ if texts.is_empty() => return None,
-                _ => texts.join("; "),
-            };
-            Some(ActiveWrite {
-                id: ticket.id,
-                sql,
-                client: request.options.client,
-                age: request.submitted_at.elapsed(),
-                is_running: request.phase == Phase::Running,
-            })
-        };
-        active.filter_map(describe).collect()
-    }
-
-    /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Returns false if the write is not one of
-    /// [`Self::active_writes`], e.g. because it has already been proposed.
-    pub fn cancel_write(&self, id: u64) -> bool {
-        let mut state = self.inner.write_queue.state.lock();
-        let mut requests = state.requests.iter();
-        let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
-        let ticket = found.map(|(ticket, _)| *ticket);
-        ticket.is_some_and(|ticket| {
-            state.complete(ticket, Err(Error::WriteCanceled));
-            true
-        })
-    }
-
     /// Submits a write or COMMIT, and waits until it is applied. The write first waits for the write lock to be
     /// released, unless the caller holds the lock through `lock_guard`.
     pub(super) async fn submit_write(
@@ -341,10 +315,19 @@ impl Node {
         let _permit = match write_lock.try_acquire_permit() {
             None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
                 // Boxed so that it does not enlarge the future of every write.
-                let Some(permit) = Box::pin(write_lock.acquire_permit(deadline)).await else {
-                    return (Err(LOCK_TIMEOUT_ERROR), Arc::new(command));
+                let waiting = ActiveWrite {
+                    client: options.client,
+                    is_running: false,
+                    ..self.make_active_write(command.statements())
                 };
-                Some(permit)
+                let acquired = self.list_write(waiting, write_lock.acquire_permit(deadline));
+                match Box::pin(acquired)
+                    .await
+                    .and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR))
+                {
+                    Ok(permit) => Some(permit),
+                    Err(error) => return (Err(error), Arc::new(command)),
+                }
             }
             permit => permit,
         };
@@ -354,13 +337,13 @@ impl Node {
     /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
     /// toward `deadline`.
     ///
-    /// Dropping the future cancels the command, unless it has a client's idempotency key. Such a client is expected to
-    /// retry, and then receives the stored reply.
+    /// Dropping the future cancels the command, unless it has a client's own idempotency key. Such a client is expected
+    /// to retry, and then receives the stored reply.
     pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
         let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
         let bytes = command_size(&command);
-        let permit = match self.admit(&command, bytes, deadline).await {
-            Ok(permit) => permit,
+        let memory = match self.admit(&command, bytes, deadline).await {
+            Ok(memory) => memory,
             Err(error) => return (Err(error), command),
         };
         let ticket = Ticket {
@@ -368,7 +351,8 @@ impl Node {
             id: queue.next_id(),
         };
         let origin = command.key().and_then(|key| key.origin.as_ref());
-        let mut cancel = CancelOnDrop((!matches!(origin, Some(KeyOrigin::Client(_)))).then_some((queue, ticket)));
+        let has_own_key = matches!(origin, Some(KeyOrigin::Client(key)) if !key.is_from_proxy);
+        let mut cancel = CancelOnDrop((!has_own_key).then_some((queue, ticket)));
         let (completion, mut completed) = oneshot::channel();
         let request = Request {
             command,
@@ -378,13 +362,17 @@ impl Node {
             deadline,
             phase: Phase::Waiting,
             completion,
-            _permit: permit,
+            _memory: memory,
         };
         {
             let mut state = queue.state.lock();
+            if state.requests.len() >= REQUESTS_MAX {
+                return (Err(QUEUE_FULL_ERROR), request.command);
+            }
             state.requests.insert(ticket, request);
             state.waiting.insert(ticket);
         }
+        queue.submitted_count.fetch_add(1, Ordering::Relaxed);
         queue.submitted.notify_one();
         let mut check_at = deadline;
         loop {
@@ -399,8 +387,8 @@ impl Node {
     }
 
     /// Checks that this node can accept `command`, and reserves memory for it.
-    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<ProposalPermit, Error> {
-        let permit = self.inner.write_queue.budget.try_acquire(bytes)?;
+    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
+        let memory = self.inner.write_queue.reserve(bytes)?;
         self.inner.check_can_propose()?;
         let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
         if !is_settings && !self.inner.settings_initialized.initialized() {
@@ -408,7 +396,7 @@ impl Node {
             let initialized = timeout_at(deadline, self.initialize_settings()).await;
             initialized.map_err(|_| Error::EnqueueTimeout)??;
         }
-        Ok(permit)
+        Ok(memory)
     }
 }
 

@@ -5,7 +5,8 @@ use command::request::{RequestKind, WriteRequest};
 use super::{Fixture, format_reply, make_write_request};
 use crate::error::Error;
 use crate::extensions::{Extensions, Library, LocalExtension};
-use crate::open::{DatabaseOptions, SqlLimits};
+use crate::limits::SqlLimits;
+use crate::open::DatabaseOptions;
 use crate::write::writer::DatabaseWriter;
 
 #[test]
@@ -197,27 +198,6 @@ fn value_size_is_limited() {
 }
 
 #[test]
-fn changes_to_a_large_schema_are_limited_per_request() {
-    let mut db = Fixture::with_limits(SqlLimits {
-        schema_bytes_max: 20_000,
-        ..SqlLimits::default()
-    });
-    let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
-    db.execute(&format!("CREATE TABLE large({})", columns.join(",")));
-    let changes: Vec<String> = (0..9).map(|number| format!("CREATE TABLE t{number}(a)")).collect();
-    let changes: Vec<&str> = changes.iter().map(String::as_str).collect();
-    let rejected = format_reply(&db.apply(&make_write_request(RequestKind::Execute, true, &changes)));
-    assert!(rejected.contains("too many changes to a large schema"), "{rejected}");
-    assert_eq!(
-        db.request("SELECT count(*) FROM sqlite_schema WHERE name LIKE 't_'"),
-        "[count(*): 0]"
-    );
-    for change in changes {
-        assert!(!db.execute(change).starts_with('!'), "{change}");
-    }
-}
-
-#[test]
 fn schema_size_is_limited() {
     let mut db = Fixture::with_limits(SqlLimits::default());
     db.execute("CREATE TABLE t(a)");
@@ -254,7 +234,7 @@ fn schema_exceeding_node_memory_is_a_retryable_failure() {
         panic!("the second table was created");
     };
     assert!(
-        error.is_retryable() && error.to_string().contains("the new schema needs"),
+        error.is_retryable() && error.to_string().contains("the schema needs"),
         "{error}"
     );
     db.writer.rollback().unwrap();
@@ -530,6 +510,67 @@ fn join_using_cannot_read_what_a_write_may_not_read() {
                 let reply = db.execute(&sql);
                 assert!(reply.starts_with('!') && reply.contains(error), "{sql}: {reply}");
             }
+        }
+    }
+}
+
+#[test]
+fn writes_cannot_use_root_pages() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a); CREATE TABLE u(a); CREATE VIEW pages AS SELECT rootpage FROM sqlite_schema");
+    db.execute("CREATE TRIGGER copy AFTER INSERT ON u BEGIN INSERT INTO t SELECT rootpage FROM sqlite_master; END");
+    for sql in [
+        "INSERT INTO t SELECT rootpage FROM sqlite_schema",
+        "INSERT INTO t SELECT name FROM sqlite_schema ORDER BY rootpage",
+        "INSERT INTO t SELECT name FROM sqlite_schema JOIN (SELECT 7 AS rootpage) USING(rootpage)",
+        "INSERT INTO t SELECT * FROM pages",
+        "INSERT INTO u VALUES(1)",
+        "UPDATE t SET a=rootpage FROM sqlite_schema",
+        "CREATE TABLE v AS SELECT * FROM sqlite_schema",
+    ] {
+        let result = db.execute(sql);
+        assert!(result.starts_with("!sqlite_schema.rootpage differs"), "{sql}: {result}");
+    }
+    for sql in [
+        "INSERT INTO t SELECT 1 WHERE EXISTS (SELECT * FROM sqlite_schema WHERE name='u')",
+        "CREATE TABLE v AS SELECT name, sql FROM sqlite_schema",
+        "SELECT * FROM sqlite_schema",
+        "DROP TABLE u",
+        "VACUUM",
+    ] {
+        let result = db.execute(sql);
+        assert!(!result.starts_with('!'), "{sql}: {result}");
+    }
+}
+
+#[test]
+fn vacuum_into_is_rejected_before_its_file_name_is_evaluated() {
+    let endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
+    let result = Fixture::new().execute(&format!("VACUUM INTO ({endless})"));
+    assert_eq!(result, "!ATTACH, DETACH and VACUUM INTO are not supported");
+}
+
+#[test]
+fn virtual_table_cannot_read_a_protected_table_through_a_view() {
+    for (table, column, error) in [
+        ("sqlite_quorlite_replies", "reply", "reserved"),
+        ("pragma_data_version", "data_version", "differs between nodes"),
+        ("t", "n", ""),
+    ] {
+        let mut db = Fixture::new();
+        db.execute(&format!(
+            "CREATE TABLE t(n); CREATE TABLE guess({column});
+             CREATE VIEW \"it's\" AS SELECT 1 AS rowid, 1 AS a FROM guess JOIN {table} USING({column});
+             CREATE VIRTUAL TABLE ft USING fts5(a, content='IT''S')"
+        ));
+        for sql in [
+            "INSERT INTO t SELECT a FROM ft",
+            "INSERT INTO ft(ft) VALUES('rebuild')",
+            "DELETE FROM ft",
+        ] {
+            let reply = db.execute(sql);
+            let is_denied = reply.starts_with('!');
+            assert!(is_denied != error.is_empty() && reply.contains(error), "{sql}: {reply}");
         }
     }
 }

@@ -1,0 +1,104 @@
+# Runs before the commands of each documentation page. Maps the example host names to loopback addresses, and defines
+# wrappers that keep servers running in the background while the page continues.
+set -eu
+ip link set lo up
+for number in 1 2 3 9; do
+  echo "127.0.1.$number host$number db$number db$number.lan"
+done >"$PAGE/hosts"
+echo "127.0.0.1 localhost old db.example.com" >>"$PAGE/hosts"
+mount --bind "$PAGE/hosts" /etc/hosts
+mkdir -p "$PAGE/bin"
+PATH=$PAGE/bin:$PATH
+# Show curl's errors but not its progress meter.
+printf 'silent\nshow-error\n' >~/.curlrc
+
+# is_up URL: succeeds if the server is ready, or if it requires authentication for the readiness check.
+is_up() {
+  case $(curl --silent --insecure --output /dev/null --write-out '%{http_code}' "$1" 2>/dev/null) in 200 | 401) ;; *) false ;; esac
+}
+
+# await URL…: waits until all of the servers are up.
+await() {
+  local url
+  for url in "$@"; do
+    until is_up "$url"; do sleep 0.05; done
+  done
+}
+
+# serve ADDRESS URL COMMAND…: runs COMMAND in the background and waits until URL is up. First kills any process that was
+# started for the same address.
+serve() {
+  local address=$1 url=$2 process
+  shift 2
+  process=$(cat "$PAGE/$address.pid" 2>/dev/null || true)
+  if [ -n "$process" ]; then
+    kill -9 "$process" 2>/dev/null || true
+    while kill -0 "$process" 2>/dev/null; do sleep 0.01; done
+  fi
+  command "$@" >>"$PAGE/$address.log" 2>&1 &
+  process=$!
+  echo "$process" >"$PAGE/$address.pid"
+  until is_up "$url"; do
+    if ! kill -0 "$process" 2>/dev/null; then
+      tail -n 1 "$PAGE/$address.log" >&2
+      exit 1
+    fi
+    sleep 0.05
+  done
+}
+
+quorlited() {
+  local arg previous= address=localhost:4001 scheme=http query=
+  case $1 in check | backup | restore | recover | cert | password | token) command quorlited "$@"; return ;; esac
+  for arg in "$@"; do
+    case $previous in -http-addr) address=$arg ;; esac
+    case $arg in
+      -http-cert) scheme=https ;;
+      # The node has no leader until the page starts the other nodes.
+      -bootstrap-expect) query='?noleader' ;;
+    esac
+    previous=$arg
+  done
+  serve "$address" "$scheme://$address/readyz$query" quorlited "$@"
+}
+
+quorlite() {
+  case ${1-} in
+    proxy)
+      serve localhost:4000 http://localhost:4000/readyz quorlite "$@"
+      grep listening "$PAGE/localhost:4000.log"
+      ;;
+    *) command quorlite "$@" ;;
+  esac
+}
+
+# Starts a three-node cluster with HTTP ports 4001, 4011 and 4021, and Raft ports 4002, 4012 and 4022.
+three_nodes() {
+  quorlited -node-id n1 "$@" data1
+  quorlited -node-id n2 -http-addr localhost:4011 -raft-addr localhost:4012 -join localhost:4002 "$@" data2
+  quorlited -node-id n3 -http-addr localhost:4021 -raft-addr localhost:4022 -join localhost:4002 "$@" data3
+}
+
+# Creates the example table that several pages use.
+pets() {
+  curl --silent --fail "${1-localhost:4001}/db/execute" --output /dev/null --data \
+    '["CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)", "INSERT INTO pet(nick, weight) VALUES(\"Momo\", 4.25), (\"Rex\", 9)"]'
+}
+
+# Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
+# target/release, and `cargo build` adds the shell. tests/deployment/readme-tour runs the same pages with the real
+# Cargo.
+cargo() {
+  mkdir -p target/release
+  case $* in
+    'run --release -- '*)
+      ln -sf "$(type -P quorlited)" target/release/
+      quorlited "${@:4}"
+      ;;
+    'build --release') ln -sf "$(type -P quorlited)" "$(type -P quorlite)" target/release/ ;;
+    *)
+      echo "session.sh does not support: cargo $*" >&2
+      return 1
+      ;;
+  esac
+}

@@ -1,0 +1,154 @@
+//! Checks that the simulator detects each mutation, which disables one safeguard. These tests take several minutes, so
+//! `cargo test --workspace` omits them. Run them with `tests/run mutations`.
+
+use std::process::{Command, Output};
+
+#[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
+fn run_simulator(args: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_quorlite-sim"))
+        .args(args)
+        .output()
+        .unwrap()
+}
+
+fn stdout_text(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Asserts that one of `seeds` fails under `mutation`, with a message that contains one of `fragments`.
+fn assert_detected(mutation: &str, seeds: &str, fragments: &[&str]) {
+    let output = run_simulator(&["--seeds", seeds, "--mutate", mutation, "--first", "--jobs", "2"]);
+    let text = stdout_text(&output);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
+    assert!(fragments.iter().any(|word| failure.contains(word)), "{failure}");
+}
+
+#[test]
+fn detects_a_missing_log_fsync() {
+    assert_detected("no-log-flush", "1..30", &["does not start", "lost"]);
+}
+
+#[test]
+fn detects_an_acknowledgment_before_quorum() {
+    assert_detected(
+        "ack-before-majority",
+        "1..30",
+        &[
+            "lost",
+            "missed",
+            "but a retry with the same key returned",
+            "is not linearizable",
+        ],
+    );
+}
+
+#[test]
+fn detects_a_sqlite_commit_before_quorum() {
+    assert_detected(
+        "commit-before-quorum",
+        "1..30",
+        &[
+            "stopped by itself",
+            "panic",
+            "does not start",
+            "differ at index",
+            "saw write",
+        ],
+    );
+}
+
+#[test]
+fn detects_an_open_transaction_that_outlives_its_entries() {
+    assert_detected(
+        "keep-open-transaction",
+        "1..30",
+        &["differ at index", "times", "saw write", "quarantine"],
+    );
+}
+
+#[test]
+fn detects_a_proposal_that_was_not_executed() {
+    assert_detected("propose-without-executing", "1..30", &["exceeded its timeout"]);
+}
+
+#[test]
+fn detects_a_purge_before_sqlite_is_durable() {
+    assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
+}
+
+#[test]
+fn detects_an_entry_applied_twice() {
+    assert_detected("apply-twice", "1..30", &["2 times", "differ"]);
+}
+
+#[test]
+fn detects_a_lost_vote() {
+    assert_detected(
+        "lose-vote",
+        "1..150",
+        &["lost", "differ", "stopped by itself", "does not start"],
+    );
+}
+
+#[test]
+fn detects_stale_pages_from_a_truncated_wal() {
+    assert_detected(
+        "no-wal-floor",
+        "1..40",
+        &[
+            "differ",
+            "missed",
+            "lost",
+            "malformed",
+            "rows imply",
+            // The write's idempotency key was on a page that reverted to an old version.
+            "2 times",
+            "not created by Quorlite",
+        ],
+    );
+}
+
+#[test]
+fn detects_rolled_back_changes_in_the_feed() {
+    assert_detected(
+        "keep-rolled-back-changes",
+        "1..30",
+        &["the row changes of", "the mirror built from the change feed"],
+    );
+}
+
+#[test]
+fn detects_the_remaining_mutations() {
+    let others = [
+        "no-sqlite-sync",
+        "read-without-index",
+        "old-transaction",
+        "no-savepoint",
+        "ignore-failed-flush",
+        "local-random",
+        "local-clock",
+        "forget-key",
+        "no-comparison",
+        "reuse-node-id",
+        "keep-identity",
+        "age-by-clock",
+        "no-result-comparison",
+    ];
+    for mutation in others {
+        assert_detected(mutation, "1..60", &[""]);
+    }
+    // These ranges start later, because the earlier seeds do not detect these mutations.
+    assert_detected("ignore-forward-key", "7..60", &[""]);
+    assert_detected("no-load-flush", "107..150", &[""]);
+}
+
+#[test]
+fn oracle_detects_mutations() {
+    for mutation in ["local-random", "local-clock", "no-savepoint", "deferred-foreign-key"] {
+        let output = run_simulator(&["--oracle", "--seeds", "2..20", "--mutate", mutation, "--first"]);
+        let text = stdout_text(&output);
+        assert_eq!(output.status.code(), Some(1), "{mutation}: {text}");
+        assert!(text.contains("differs from plain SQLite"), "{mutation}: {text}");
+    }
+}
