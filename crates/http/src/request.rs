@@ -54,7 +54,8 @@ pub(crate) fn estimate_parsing_overhead(json: &[u8]) -> usize {
         return 0;
     }
     let item_bytes = 2 * Statement::PARAMETER_OVERHEAD_BYTES;
-    count_items(json).saturating_mul(item_bytes).min(OVERHEAD_BYTES_MAX)
+    let items = run_cpu_bound(json.len() as u64 / 32, || count_items(json));
+    items.saturating_mul(item_bytes).min(OVERHEAD_BYTES_MAX)
 }
 
 /// A request that has been routed, and whose query string has been validated.
@@ -151,7 +152,7 @@ impl ApiRequest {
         } else {
             combined.into()
         };
-        let overhead = run_cpu_bound(body.len() as u64 / 32, || estimate_parsing_overhead(&body));
+        let overhead = estimate_parsing_overhead(&body);
         self.reserve_memory(2 * body.len() + overhead)?;
         Ok(body)
     }

@@ -27,6 +27,14 @@ unsafe impl GlobalAlloc for ServerAllocator {
     }
 
     #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        match layout.size() < LARGE_BYTES_MIN {
+            true => unsafe { MiMalloc.alloc_zeroed(layout) },
+            false => unsafe { System.alloc_zeroed(layout) },
+        }
+    }
+
+    #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         match layout.size() < LARGE_BYTES_MIN {
             true => unsafe { MiMalloc.dealloc(block, layout) },

@@ -144,6 +144,7 @@ struct SocketMeter {
 struct MeteredSocket<S> {
     socket: S,
     meter: Arc<SocketMeter>,
+    /// Covers the largest message so far, because `tungstenite` never shrinks its read buffer.
     memory: Reservation,
 }
 
@@ -155,7 +156,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
     ) -> Poll<io::Result<()>> {
         let bytes = self.meter.bytes.load(Ordering::Relaxed);
         let is_allowed = bytes <= LOGIN_BYTES_MAX || self.meter.is_logged_in.load(Ordering::Relaxed);
-        if !is_allowed || self.memory.try_resize(bytes.saturating_sub(LOGIN_BYTES_MAX)).is_err() {
+        let buffer_bytes = bytes.saturating_sub(LOGIN_BYTES_MAX).max(self.memory.bytes());
+        if !is_allowed || self.memory.try_resize(buffer_bytes).is_err() {
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
         let before = buffer.filled().len();
@@ -283,7 +285,7 @@ struct Connection {
 impl Connection {
     /// Reads messages until the client closes the socket, violates the protocol or times out.
     async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
-        let (opened_at, mut is_ping_pending) = (tokio::time::Instant::now(), false);
+        let (opened_at, mut is_ping_pending, mut has_large_buffer) = (tokio::time::Instant::now(), false, false);
         loop {
             let timeout = match self.socket_permit {
                 Some(_) => PING_INTERVAL,
@@ -293,6 +295,8 @@ impl Connection {
                 Ok(Some(Ok(message))) => message,
                 Ok(Some(Err(_)) | None) => return,
                 Err(_) if is_ping_pending || self.socket_permit.is_none() => return,
+                // Only closing the socket frees its read buffer. Without streams, a client loses nothing by reconnecting.
+                Err(_) if has_large_buffer && self.streams.is_empty() => return,
                 Err(_) => {
                     is_ping_pending = true;
                     if self.responses.send(Message::Ping(Bytes::new())).await.is_err() {
@@ -310,11 +314,16 @@ impl Connection {
                 Message::Close(_) => return,
                 _ => continue,
             };
+            has_large_buffer |= text.len() > QUEUED_BYTES_MAX as usize;
+            let overhead = estimate_parsing_overhead(text.as_bytes());
+            if overhead > Share::Requests.reservation_max() {
+                tracing::debug!("closing WebSocket because a message has too many items to parse");
+                return;
+            }
             let response = match SocketMessage::parse(text) {
                 Ok(SocketMessage::Hello(token)) => Some(self.log_in(token).await),
                 Ok(SocketMessage::Request(id, request)) => {
-                    let bytes = text.len() + estimate_parsing_overhead(text.as_bytes());
-                    self.handle_request(id, request, bytes).await
+                    self.handle_request(id, request, text.len() + overhead).await
                 }
                 Err(invalid) => {
                     tracing::debug!(%invalid, "closing WebSocket after a protocol error");

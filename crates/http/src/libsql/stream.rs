@@ -358,7 +358,9 @@ impl<'r> HranaStream<'r> {
         };
         let served = self.session.run(kind, sql, RowEncoder::default).await;
         match served.map(|served| served.response) {
-            Ok(SqlResponse::Reply(reply)) => add_reply(&reply, &kinds, results),
+            Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
+                add_reply(&reply, &kinds, results)
+            }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
         }
