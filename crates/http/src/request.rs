@@ -28,7 +28,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
 use crate::connection_limits::{BusyGuard, PROGRESS_BYTES};
-use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
+use crate::json::reader::count_items;
 use crate::json::results::ResponseStyle;
 use crate::response::ApiResponse;
 
@@ -55,7 +55,7 @@ pub(crate) fn estimate_parsing_overhead(json: &[u8]) -> usize {
     }
     let item_bytes = 2 * Statement::PARAMETER_OVERHEAD_BYTES;
     let items = run_cpu_bound(json.len() as u64 / 32, || count_items(json));
-    items.saturating_mul(item_bytes).min(OVERHEAD_BYTES_MAX)
+    items.saturating_mul(item_bytes)
 }
 
 /// A request that has been routed, and whose query string has been validated.

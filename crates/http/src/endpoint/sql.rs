@@ -528,11 +528,7 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
 
 /// Builds the error response for a body that is not a valid statement list.
 fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
-    let status = match error {
-        ParseError::TooMany => StatusCode::PAYLOAD_TOO_LARGE,
-        _ => StatusCode::BAD_REQUEST,
-    };
-    Box::new(ApiResponse::failure(status, error.message_with_hint()))
+    Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error.message_with_hint()))
 }
 
 fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxes: &[SyntaxCheck]) -> ApiResponse {

@@ -33,10 +33,6 @@ const PARAMETER_HINT: &str = "list the parameters directly after the SQL text, b
 const STATEMENT_OBJECT_HINT: &str = "a statement object requires \"sql\" and may include \"params\" and either \"rows\" or \"min_rows\" (the number \
      of rows that the statement must change): {\"sql\": \"DELETE FROM t WHERE id=?\", \"params\": [7], \"rows\": 1}";
 
-/// Maximum total [`Statement::overhead_bytes`] per request, which allows half a million statements or two million
-/// parameters.
-pub const OVERHEAD_BYTES_MAX: usize = 64 << 20;
-
 /// The reason why a request body is not a valid statement list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
@@ -58,9 +54,6 @@ pub enum ParseError {
     /// A number is outside the range of a double.
     #[error("invalid number {0:.1000}")]
     Number(String),
-    /// The statements and parameters exceed [`OVERHEAD_BYTES_MAX`].
-    #[error("too many statements or parameters in one request; split it into several requests")]
-    TooMany,
 }
 
 impl ParseError {
@@ -70,7 +63,7 @@ impl ParseError {
             Self::Json | Self::Shape | Self::Empty => format!("{self}: {STATEMENT_LIST_HINT}"),
             Self::Object => format!("{self}: {STATEMENT_OBJECT_HINT}"),
             Self::Unsupported(_) => format!("{self}: {PARAMETER_HINT}"),
-            Self::Number(_) | Self::TooMany => self.to_string(),
+            Self::Number(_) => self.to_string(),
         }
     }
 }
@@ -92,7 +85,6 @@ pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
     scanner.consume_opening_bracket();
     let mut statements = Vec::new();
     while scanner.next_item(b']', statements.is_empty())? {
-        scanner.add_overhead(Statement::OVERHEAD_BYTES)?;
         statements.push(parse_statement(&mut scanner)?);
     }
     if statements.is_empty() {
@@ -146,7 +138,6 @@ fn parse_parameter(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -
     if scanner.peek()? == JsonKind::Object {
         return parse_named_parameters(scanner, parameters);
     }
-    scanner.add_overhead(Statement::PARAMETER_OVERHEAD_BYTES)?;
     parameters.push(Parameter::positional(parse_value(scanner)?));
     Ok(())
 }
@@ -199,7 +190,6 @@ fn parse_named_parameters(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parame
     scanner.consume_opening_bracket();
     while scanner.next_item(b'}', parameters.len() == begin)? {
         let name = scanner.read_member_name()?;
-        scanner.add_overhead(Statement::PARAMETER_OVERHEAD_BYTES)?;
         parameters.push(Parameter::named(name, parse_value(scanner)?));
     }
     remove_duplicate_names(parameters, begin);
@@ -349,27 +339,11 @@ impl JsonKind {
 struct Scanner<'a> {
     text: &'a str,
     at: usize,
-    /// Total memory overhead of the statements and parameters parsed so far; see [`OVERHEAD_BYTES_MAX`].
-    overhead_bytes: usize,
 }
 
 impl<'a> Scanner<'a> {
     fn new(text: &'a str) -> Self {
-        Self {
-            text,
-            at: 0,
-            overhead_bytes: 0,
-        }
-    }
-
-    /// Adds the memory overhead of the next statement or parameter to the total. Fails if the total exceeds
-    /// [`OVERHEAD_BYTES_MAX`].
-    fn add_overhead(&mut self, overhead_bytes: usize) -> Result<(), ParseError> {
-        self.overhead_bytes += overhead_bytes;
-        match self.overhead_bytes <= OVERHEAD_BYTES_MAX {
-            true => Ok(()),
-            false => Err(ParseError::TooMany),
-        }
+        Self { text, at: 0 }
     }
 
     /// Skips whitespace and returns the kind of the next value.

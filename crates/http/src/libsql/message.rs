@@ -15,8 +15,6 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use service::read::run_cpu_bound;
 
-use crate::json::reader::count_items;
-
 /// The Base64 codec for BLOBs. It accepts input with or without padding, but never writes padding, because
 /// `libsql-client-go` decodes a padded value as an empty BLOB.
 pub const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -32,9 +30,6 @@ const CONDITION_DEPTH_MAX: usize = 32;
 /// Maximum size of a request body or WebSocket message. This limit also bounds the memory for error messages: a `serde`
 /// error quotes the offending string in full, using up to six bytes per input byte.
 pub const MESSAGE_BYTES_MAX: usize = 32 << 20;
-
-/// Maximum number of array and object items in a message. Each parsed item uses up to a few hundred bytes.
-const JSON_ITEMS_MAX: usize = 1_000_000;
 
 /// A protocol violation, which fails the whole request with status 400.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -285,13 +280,6 @@ pub fn parse_message<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, HranaP
         return Err(HranaProtocolError(format!(
             "request body exceeds {MESSAGE_BYTES_MAX} bytes; split it into several requests"
         )));
-    }
-    // Each item takes at least one byte, so a body of at most `JSON_ITEMS_MAX` bytes cannot exceed the item limit.
-    if body.len() > JSON_ITEMS_MAX && count_items(body) > JSON_ITEMS_MAX {
-        let text = format!(
-            "request body has more than {JSON_ITEMS_MAX} array and object items; split it into several requests"
-        );
-        return Err(HranaProtocolError(text));
     }
     run_cpu_bound(body.len() as u64 / 8, || serde_json::from_str(text))
         .map_err(|error| HranaProtocolError(format!("invalid Hrana request: {:.900}", error.to_string())))

@@ -32,7 +32,7 @@ use hyper_util::rt::TokioIo;
 use memory::{OutputBuffer, Reservation, Share};
 use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -68,9 +68,6 @@ const FRAME_BYTES_MAX: usize = 64 * 1024;
 
 /// Maximum total size of the requests queued on a socket's streams. Reading from the socket pauses at this limit.
 const QUEUED_BYTES_MAX: u32 = 256 * 1024;
-
-/// Maximum number of authenticated WebSockets. Further logins are rejected.
-const SOCKETS_MAX: usize = 1024;
 
 /// Maximum number of streams per socket. Clients open a stream for each transaction and for each concurrent statement.
 const STREAMS_MAX: usize = 256;
@@ -127,9 +124,6 @@ pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<So
     });
     ApiResponse::empty(StatusCode::SWITCHING_PROTOCOLS).with_headers(headers)
 }
-
-/// Limits the number of authenticated WebSockets to [`SOCKETS_MAX`]. Each authenticated socket holds one permit.
-static SOCKET_PERMITS: Semaphore = Semaphore::const_new(SOCKETS_MAX);
 
 /// State that a [`Connection`] shares with its [`MeteredSocket`].
 #[derive(Default)]
@@ -210,7 +204,6 @@ async fn serve_websocket(
             "AUTH_HEADER_NOT_FOUND",
             "not authenticated; the first message must be a hello message",
         )),
-        socket_permit: None,
         meter,
         queue_capacity: Arc::new(Semaphore::new(QUEUED_BYTES_MAX as usize)),
         stored_sql: StoredSql::default(),
@@ -269,8 +262,6 @@ struct Connection {
     client: Option<SocketAddr>,
     /// The authenticated client, or the authentication error.
     identity: Result<CallerIdentity, HranaError>,
-    /// The permit that counts this socket against [`SOCKETS_MAX`]. It is acquired at the first successful login.
-    socket_permit: Option<SemaphorePermit<'static>>,
     meter: Arc<SocketMeter>,
     /// Limits the total size of queued requests, with one permit per byte.
     queue_capacity: Arc<Semaphore>,
@@ -287,14 +278,15 @@ impl Connection {
     async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
         let (opened_at, mut is_ping_pending, mut has_large_buffer) = (tokio::time::Instant::now(), false, false);
         loop {
-            let timeout = match self.socket_permit {
-                Some(_) => PING_INTERVAL,
-                None => LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed()),
+            let is_logged_in = self.meter.is_logged_in.load(Ordering::Relaxed);
+            let timeout = match is_logged_in {
+                true => PING_INTERVAL,
+                false => LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed()),
             };
             let message = match tokio::time::timeout(timeout, messages.next()).await {
                 Ok(Some(Ok(message))) => message,
                 Ok(Some(Err(_)) | None) => return,
-                Err(_) if is_ping_pending || self.socket_permit.is_none() => return,
+                Err(_) if is_ping_pending || !is_logged_in => return,
                 // Only closing the socket frees its read buffer. Without streams, a client loses nothing by reconnecting.
                 Err(_) if has_large_buffer && self.streams.is_empty() => return,
                 Err(_) => {
@@ -306,7 +298,7 @@ impl Connection {
                 }
             };
             is_ping_pending = false;
-            if self.socket_permit.is_some() {
+            if is_logged_in {
                 self.meter.bytes.store(0, Ordering::Relaxed);
             }
             let text = match &message {
@@ -342,16 +334,9 @@ impl Connection {
     async fn log_in(&mut self, token: Option<String>) -> Message {
         self.authenticate(token.filter(|token| !token.is_empty()).map(Credentials::token))
             .await;
-        if self.identity.is_ok() && self.socket_permit.is_none() {
-            self.socket_permit = SOCKET_PERMITS.try_acquire().ok();
-            self.meter
-                .is_logged_in
-                .store(self.socket_permit.is_some(), Ordering::Relaxed);
-            if self.socket_permit.is_none() {
-                let message = "too many WebSocket connections to this node; close idle connections";
-                self.identity = Err(HranaError::new("SQLITE_BUSY", message));
-            }
-        }
+        self.meter
+            .is_logged_in
+            .fetch_or(self.identity.is_ok(), Ordering::Relaxed);
         match &self.identity {
             Ok(_) => Message::text("{\"type\":\"hello_ok\"}"),
             Err(error) => finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error),

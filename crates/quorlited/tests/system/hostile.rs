@@ -259,12 +259,8 @@ async fn node_survives_responses_much_larger_than_their_values() {
             json!(["SELECT json_extract('1', printf('%.*c', 50000000, 'x'))"]),
             "xxx...\"",
         ),
-        ("/db/execute", json!(vec![";"; 600_000]), "too many statements"),
-        (
-            "/",
-            json!({"statements": vec![";"; 1_100_000]}),
-            "more than 1000000 array and object items",
-        ),
+        ("/db/execute", json!(vec![";"; 600_000]), "is too large"),
+        ("/", json!({"statements": vec![";"; 2_000_000]}), no_memory),
     ] {
         let response = node.post(path, &body.to_string()).await.body;
         assert!(response.contains(expected), "{path}: {response:.300}");

@@ -92,8 +92,11 @@ pub(crate) async fn run<E: ResultEncoder>(
     query: ConfirmedRead<'_>,
     encoder: impl Fn() -> E,
 ) -> Result<ResponseBody, Error> {
-    let mut inline_sink = SingleChunkSink(encoder());
-    if !try_run_inline(service, backend, &query, &mut inline_sink) {
+    let mut inline_sink = SingleChunkSink {
+        encoder: encoder(),
+        has_stopped: false,
+    };
+    if !try_run_inline(service, backend, &query, &mut inline_sink) || inline_sink.has_stopped {
         // Box the future for a threaded read, so that it does not enlarge this function's future in the common, inline
         // case.
         return Box::pin(thread::run(service, backend, query, encoder())).await;
@@ -106,7 +109,7 @@ pub(crate) async fn run<E: ResultEncoder>(
         error: None,
         index: query.index,
     };
-    let bytes = inline_sink.0.finish(end)?;
+    let bytes = inline_sink.encoder.finish(end)?;
     let bytes_max = service.reads().result_bytes_max(query.caller);
     if bytes_max > 0 && bytes.len() as u64 > bytes_max {
         return Err(result_too_large_error(bytes_max));
@@ -124,7 +127,7 @@ pub(crate) struct ConfirmedRead<'c> {
     pub caller: &'c Caller,
 }
 
-/// Tries to run a read on the calling thread. Returns false if the read must be restarted on its own thread.
+/// Tries to run a read on the calling thread. Returns false if the read took too long, or is not known to be short.
 fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_>, sink: &mut dyn RowSink) -> bool {
     match service.reads().limits.runner {
         Runner::Threads => {
@@ -132,76 +135,44 @@ fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_
             readers.query_inline(&query.statements, &query.options, sink)
         }
         Runner::Inline => {
-            let mut sink = StopTrackingSink { sink, is_full: false };
             let cancel = QueryCancelToken::new();
-            if let Err(error) = run_query(&backend.node, &query.statements, &query.options, &mut sink, &cancel) {
+            if let Err(error) = run_query(&backend.node, &query.statements, &query.options, sink, &cancel) {
                 // The error is the last thing that is passed to the sink, so ignore whether the sink requests a stop.
                 let _ = sink.end(ResultEnd::Failed(SqlError::new(error.to_string())), Duration::ZERO);
             }
-            !sink.is_full
+            true
         }
     }
 }
 
 /// A sink that stops a read as soon as its result exceeds one chunk.
-struct SingleChunkSink<E>(E);
+struct SingleChunkSink<E> {
+    encoder: E,
+    has_stopped: bool,
+}
 
-fn stop_if_full(encoder: &impl ResultEncoder) -> ControlFlow<()> {
-    match encoder.has_full_chunk() {
-        true => ControlFlow::Break(()),
-        false => ControlFlow::Continue(()),
+impl<E: ResultEncoder> SingleChunkSink<E> {
+    /// Calls `encode`, unless its input of `bytes` bytes fills a chunk by itself.
+    fn encode(&mut self, bytes: usize, encode: impl FnOnce(&mut E) -> ControlFlow<()>) -> ControlFlow<()> {
+        if bytes >= CHUNK_BYTES || encode(&mut self.encoder).is_break() || self.encoder.has_full_chunk() {
+            self.has_stopped = true;
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
     }
 }
 
 impl<E: ResultEncoder> RowSink for SingleChunkSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        if columns.bytes() >= CHUNK_BYTES {
-            return ControlFlow::Break(());
-        }
-        self.0.columns(columns)
+        self.encode(columns.bytes(), |encoder| encoder.columns(columns))
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if total_value_bytes(cells) >= CHUNK_BYTES {
-            return ControlFlow::Break(());
-        }
-        self.0.row(cells)?;
-        stop_if_full(&self.0)
+        self.encode(total_value_bytes(cells), |encoder| encoder.row(cells))
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.0.end(end, elapsed)?;
-        stop_if_full(&self.0)
-    }
-}
-
-/// A sink wrapper that records whether the inner sink stopped the read.
-struct StopTrackingSink<'s> {
-    sink: &'s mut dyn RowSink,
-    is_full: bool,
-}
-
-impl StopTrackingSink<'_> {
-    fn record_stop(&mut self, flow: ControlFlow<()>) -> ControlFlow<()> {
-        self.is_full |= flow.is_break();
-        flow
-    }
-}
-
-impl RowSink for StopTrackingSink<'_> {
-    fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        let flow = self.sink.columns(columns);
-        self.record_stop(flow)
-    }
-
-    fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        let flow = self.sink.row(cells);
-        self.record_stop(flow)
-    }
-
-    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        let flow = self.sink.end(end, elapsed);
-        self.record_stop(flow)
+        self.encode(0, |encoder| encoder.end(end, elapsed))
     }
 }
 
@@ -382,16 +353,24 @@ fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
     cells.iter().map(CellRef::bytes).sum()
 }
 
-/// Passes large rows to [`ResultEncoder::large_row`]. If a row does not fit in memory, its statement fails and the
-/// remaining rows of that statement are dropped.
+/// Feeds an encoder whose output is sent in chunks. Returns `Break` after a row or result that has filled a chunk.
+///
+/// If a large row does not fit in memory, its statement fails and the remaining rows of that statement are dropped.
 struct MeteredEncoder<E> {
     encoder: E,
     denial: Option<Exhausted>,
 }
 
-impl<E> MeteredEncoder<E> {
+impl<E: ResultEncoder> MeteredEncoder<E> {
     fn new(encoder: E) -> Self {
         Self { encoder, denial: None }
+    }
+
+    fn pause_if_full(&self) -> ControlFlow<()> {
+        match self.encoder.has_full_chunk() {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
     }
 }
 
@@ -408,12 +387,14 @@ impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
                 self.denial = Some(denial);
                 ControlFlow::Continue(())
             }),
-        }
+        }?;
+        self.pause_if_full()
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         let failed = |denial: Exhausted| ResultEnd::Failed(SqlError::with_code(SQLITE_NOMEM, denial.to_string()));
-        self.encoder.end(self.denial.take().map_or(end, failed), elapsed)
+        self.encoder.end(self.denial.take().map_or(end, failed), elapsed)?;
+        self.pause_if_full()
     }
 }
 
@@ -436,7 +417,7 @@ pub(crate) async fn render<E: ResultEncoder>(
     let mut renderer = RemoteRowRenderer {
         unread,
         rows,
-        sink: Some(ChunkingSink(MeteredEncoder::new(encoder))),
+        sink: Some(MeteredEncoder::new(encoder)),
         bytes: 0,
         bytes_max,
     };
@@ -461,7 +442,7 @@ struct RemoteRowRenderer<E> {
     unread: Bytes,
     rows: Option<BodyStream>,
     /// The sink that encodes the rows for the client, or `None` once all rows have been converted.
-    sink: Option<ChunkingSink<E>>,
+    sink: Option<MeteredEncoder<E>>,
     /// Total size of the chunks produced so far.
     bytes: u64,
     bytes_max: u64,
@@ -474,8 +455,8 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
             return Ok(None);
         };
         let chunk = loop {
-            if sink.0.encoder.has_full_chunk() {
-                break self.sink.insert(sink).0.encoder.take();
+            if sink.encoder.has_full_chunk() {
+                break self.sink.insert(sink).encoder.take();
             }
             let mut rest = &self.unread[..];
             // Report an eighth of the real input size to `run_cpu_bound`, so that input chunks of normal size are
@@ -488,15 +469,15 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
                     self.unread = Bytes::new();
                     self.unread = self.receive_rows().await?;
                 }
-                ReplayProgress::Stopped if sink.0.encoder.has_full_chunk() => {
+                ReplayProgress::Stopped if sink.encoder.has_full_chunk() => {
                     // Keep only the rows that have not been converted yet. If there are none, this frees the underlying
                     // buffer.
                     self.unread = self.unread.slice_ref(rest);
                 }
                 // The encoder stopped the conversion, e.g. because it could not encode a value. `finish` returns the
                 // encoder's error.
-                ReplayProgress::Stopped => break sink.0.encoder.finish(ReadEnd::default())?,
-                ReplayProgress::Ended(end) => break sink.0.encoder.finish(end)?,
+                ReplayProgress::Stopped => break sink.encoder.finish(ReadEnd::default())?,
+                ReplayProgress::Ended(end) => break sink.encoder.finish(end)?,
             }
         };
         self.bytes += chunk.len() as u64;
@@ -515,25 +496,6 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
         let rows =
             rows.ok_or_else(|| Error::new(FailureKind::Failed, "response from the leader ended unexpectedly"))?;
         rows.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))
-    }
-}
-
-/// A sink that pauses the decoding of the leader's rows (`replay_resumable`) whenever an output chunk is full.
-struct ChunkingSink<E>(MeteredEncoder<E>);
-
-impl<E: ResultEncoder> RowSink for ChunkingSink<E> {
-    fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.0.columns(columns)
-    }
-
-    fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.0.row(cells)?;
-        stop_if_full(&self.0.encoder)
-    }
-
-    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
-        self.0.end(end, elapsed)?;
-        stop_if_full(&self.0.encoder)
     }
 }
 

@@ -143,11 +143,13 @@ struct ChunkSink<E> {
 }
 
 impl<E: ResultEncoder> ChunkSink<E> {
-    fn send_if_full(&mut self) -> ControlFlow<()> {
+    /// Sends all full chunks. `flow` is the result of the encoder, which stops the read unless it only paused for them.
+    fn send_full_chunks(&mut self, mut flow: ControlFlow<()>) -> ControlFlow<()> {
         while self.metered.encoder.has_full_chunk() {
             self.chunks.push_chunk(self.metered.encoder.take())?;
+            flow = ControlFlow::Continue(());
         }
-        ControlFlow::Continue(())
+        flow
     }
 }
 
@@ -158,14 +160,14 @@ impl<E: ResultEncoder> RowSink for ChunkSink<E> {
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.metered.row(cells)?;
-        self.send_if_full()
+        let flow = self.metered.row(cells);
+        self.send_full_chunks(flow)
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.has_begun = true;
-        self.metered.end(end, elapsed)?;
-        self.send_if_full()
+        let flow = self.metered.end(end, elapsed);
+        self.send_full_chunks(flow)
     }
 }
 
