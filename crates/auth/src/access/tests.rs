@@ -115,6 +115,7 @@ async fn password_guessing_is_throttled_without_delaying_cached_logins() {
         match guess.await.unwrap() {
             Err(AccessDenied::Throttled) => throttled += 1,
             Err(AccessDenied::Unauthorized) => checked += 1,
+            Err(other) => panic!("unexpected error: {other:?}"),
             // The correct password was cached by the login from the other address.
             Ok(_) => {}
         }
