@@ -332,29 +332,14 @@ impl Connection {
 
     /// Handles a `hello` message, and returns the response.
     async fn log_in(&mut self, token: Option<String>) -> Message {
-<<<<<<< HEAD
         self.authenticate(
             token.filter(|token| !token.is_empty()).map(Credentials::token),
             self.client,
         )
         .await;
-        if self.identity.is_ok() && self.socket_permit.is_none() {
-            self.socket_permit = SOCKET_PERMITS.try_acquire().ok();
-            self.meter
-                .is_logged_in
-                .store(self.socket_permit.is_some(), Ordering::Relaxed);
-            if self.socket_permit.is_none() {
-                let message = "too many WebSocket connections to this node; close idle connections";
-                self.identity = Err(HranaError::new("SQLITE_BUSY", message));
-            }
-        }
-=======
-        self.authenticate(token.filter(|token| !token.is_empty()).map(Credentials::token))
-            .await;
         self.meter
             .is_logged_in
             .fetch_or(self.identity.is_ok(), Ordering::Relaxed);
->>>>>>> memory
         match &self.identity {
             Ok(_) => Message::text("{\"type\":\"hello_ok\"}"),
             Err(error) => finish_message_with_error("{\"type\":\"hello_error\",\"error\":", error),
