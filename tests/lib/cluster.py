@@ -269,12 +269,12 @@ class Node:
         value = self.status("store.raft.applied_index")
         return value if isinstance(value, int) else None
 
-    def resident_kib(self):
-        """Returns the resident set size of the process."""
+    def resident_kib(self, field="VmRSS"):
+        """Returns the resident set size of the process. The field "RssAnon" excludes the pages of the binary."""
         for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS:"):
+            if line.startswith(f"{field}:"):
                 return int(line.split()[1])
-        raise Failed(f"could not read VmRSS of {self.name}")
+        raise Failed(f"could not read {field} of {self.name}")
 
     def content_hash(self):
         """Returns (log index, content hash) from /quorlite/hash."""

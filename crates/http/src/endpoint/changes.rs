@@ -5,6 +5,7 @@
 //! disk instead of in memory (invariant D12).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -82,7 +83,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
         Err(error) => return failure::operation_error(request, "", &error),
     };
     let tables = request.params.text("tables").unwrap_or_default();
-    let tables = tables.split(',').map(|name| name.trim().to_owned());
+    let tables = tables.split(',').map(|name| name.trim().to_ascii_lowercase());
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         reader,
@@ -191,8 +192,8 @@ struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
     cluster: u64,
-    /// The tables that the client requested; empty means all tables.
-    tables: Vec<String>,
+    /// The tables that the client requested, in lowercase; empty means all tables.
+    tables: BTreeSet<String>,
     row_ids_only: bool,
     feed: FeedEncoder,
 }
@@ -261,7 +262,7 @@ impl MessageSource for ChangeSource {
             is_filtered: !requested.is_empty() || allowed.is_some(),
             includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
-                (requested.is_empty() || has(&requested, table))
+                (requested.is_empty() || requested.contains(&table.to_ascii_lowercase()))
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,

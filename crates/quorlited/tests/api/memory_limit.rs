@@ -7,14 +7,15 @@ use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
 
-use crate::server::{TestServer, temp_data_dir};
+use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
 const MB: usize = 1 << 20;
 
 async fn start_with_limit(megabytes: usize, flags: &[&str]) -> (TestServer, tempfile::TempDir) {
     let (temp_dir, dir) = temp_data_dir();
     let limit = (megabytes * MB).to_string();
-    let server = TestServer::start(&dir, &[&["-memory-limit", limit.as_str()], flags].concat()).await;
+    let common_flags = ["-memory-limit", &limit, "-http-stall-timeout", "1h"];
+    let server = TestServer::start(&dir, &[&common_flags, flags].concat()).await;
     execute_ok(&server, "CREATE TABLE t(a)").await;
     (server, temp_dir)
 }
@@ -27,6 +28,7 @@ async fn execute_ok(server: &TestServer, sql: &str) {
 /// Opens a connection and sends `request`, without waiting for a response.
 fn send_raw(server: &TestServer, request: &str) -> TcpStream {
     let mut stream = TcpStream::connect(&server.http).unwrap();
+    stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     // The write fails if the node rejects the request early.
     stream.write_all(request.as_bytes()).ok();
     stream

@@ -239,3 +239,34 @@ async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
         assert_eq!(read_table(node).await, ["1", "2"]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn number_of_waiting_writes_is_limited() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let (_blocker, id) = start_endless_write(&leader).await;
+    let submit = || {
+        let write = leader.stamp(
+            vec![Statement::new("INSERT INTO t VALUES(1)")],
+            RequestKind::Execute,
+            true,
+        );
+        let written = leader.write_with(write, WriteOptions::default(), Duration::from_secs(3600));
+        tokio::task::unconstrained(written)
+    };
+    // The first poll of a write puts it in the queue.
+    let mut waiting = Vec::new();
+    let rejected = loop {
+        let mut write = submit();
+        match (&mut write).now_or_never() {
+            Some((result, _)) => break result,
+            None => waiting.push(write),
+        }
+        assert!(waiting.len() < 20_000, "the queue never filled up");
+    };
+    assert!(matches!(rejected, Err(Error::Overloaded(_))), "{rejected:?}");
+    assert!(waiting.len() > 10_000, "{}", waiting.len());
+    drop(waiting);
+    assert!(leader.cancel_write(id));
+    execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
+    assert_eq!(read_table(&leader).await, ["2"]);
+}
