@@ -125,12 +125,12 @@ async fn query_and_write_results_that_do_not_fit_fail_with_an_error() {
     let (server, _temp_dir) = start_with_limit(64, &[]).await;
     let escaped = "SELECT CAST(zeroblob(3000000) AS TEXT)";
     let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
-    let returning = "INSERT INTO t VALUES(zeroblob(3000000)) RETURNING a";
+    let returning = "INSERT INTO t VALUES(zeroblob(1000000)) RETURNING a";
     for (target, body) in [
         ("/db/query", json!(["SELECT hex(zeroblob(20000000))"])),
         ("/db/subscribe", json!([escaped])),
         ("/v2/pipeline", pipeline),
-        ("/db/execute", json!([returning])),
+        ("/db/execute?stored_values&pretty", json!([returning])),
     ] {
         let response = server.post(target, &body.to_string()).await.body;
         assert!(
