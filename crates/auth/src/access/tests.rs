@@ -239,7 +239,7 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
             {{"username":"ada","token_hash":"{token_hash}","perms":["query"],"tables":["pet"]}}]"#
     );
     let fixture = Fixture::new(&text);
-    let [issuer, peer, stranger] =
+    let [issuer, peer, other_cluster] =
         [1, 1, 2].map(|key| fixture.load_access_control().with_ticket_key(move || Some([key; 32])));
     let (now, ttl) = (std::time::SystemTime::now(), Duration::from_secs(60));
     let mut tickets = Vec::new();
@@ -256,7 +256,7 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
         assert!(holder.has_permission(Query) && !holder.has_permission(Execute));
         for denied in [
             peer.authorize_ticket(&ticket, now + ttl),
-            stranger.authorize_ticket(&ticket, now),
+            other_cluster.authorize_ticket(&ticket, now),
             peer.authorize_ticket(&present(&text, "q=2"), now),
             peer.authorize_ticket(&present(&format!("9{text}"), "q=1"), now),
             peer.authorize_ticket(&present(&text[..text.len() - 2], "q=1"), now),
