@@ -30,7 +30,7 @@ use crate::endpoint::{
 use crate::failure;
 use crate::libsql::{self, socket};
 use crate::request::{ApiRequest, Params, RequestBody};
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
