@@ -22,12 +22,17 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_
 /// Query for the table of each root page, including the root page of the schema table itself.
 const SELECT_ROOT_PAGES: &str =
     "SELECT rootpage, tbl_name FROM main.sqlite_schema WHERE rootpage>0 UNION ALL SELECT 1, 'sqlite_master'";
-const SELECT_IMPLICIT_JOIN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type IN ('view', 'trigger') \
-                                    AND (instr(lower(sql), 'using') OR instr(lower(sql), 'natural'))";
+/// Query for a view or trigger that may contain an implicit join, or any of these or a virtual table that may read the
+/// schema table.
+const SELECT_HIDDEN_READ: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
+     WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
+     OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
-/// Query for the virtual tables and the views, with the text in which a view's name is searched or that is searched for.
+/// Query for the definition of each virtual table and the name of each view. The schema table counts as a view, because
+/// its `rootpage` column is also checked in the bytecode.
 const SELECT_VIRTUAL_TABLES_AND_VIEWS: &str = "SELECT type='view', name, iif(type='view', name, sql) \
-     FROM main.sqlite_schema WHERE type IN ('table', 'view') AND ifnull(rootpage, 0)=0";
+     FROM main.sqlite_schema WHERE type IN ('table', 'view') AND ifnull(rootpage, 0)=0 \
+     UNION ALL VALUES(1, 'sqlite_master', 'sqlite_master'), (1, 'sqlite_master', 'sqlite_schema')";
 
 /// The root page of the schema table, in every database.
 const SCHEMA_ROOT_PAGE: i64 = 1;
@@ -40,7 +45,7 @@ const ROOT_PAGE_COLUMN: i64 = 3;
 pub(crate) struct TableNames {
     by_root_page: HashMap<i64, String>,
     by_address: HashMap<Vec<u8>, String>,
-    /// Whether a view or a trigger may contain `USING` or `NATURAL`.
+    /// Whether [`SELECT_HIDDEN_READ`] found anything.
     schema_may_hide_tables: bool,
     /// The addresses of the virtual tables that may read a view. Empty unless `schema_may_hide_tables` is set.
     view_readers: HashSet<Vec<u8>>,
@@ -93,8 +98,8 @@ impl TableNames {
             Ok(())
         };
         read_root_pages().map_err(to_sql_error)?;
-        let implicit_join = connection.query_row(SELECT_IMPLICIT_JOIN, [], |_| Ok(())).optional();
-        names.schema_may_hide_tables = implicit_join.map_err(to_sql_error)?.is_some();
+        let hidden_read = connection.query_row(SELECT_HIDDEN_READ, [], |_| Ok(())).optional();
+        names.schema_may_hide_tables = hidden_read.map_err(to_sql_error)?.is_some();
         for name in virtual_tables.iter().map(AsRef::as_ref) {
             // A view would lend its name to the virtual tables that it reads.
             let view = connection.query_row(SELECT_VIEW, [name], |_| Ok(())).optional();

@@ -574,3 +574,19 @@ fn virtual_table_cannot_read_a_protected_table_through_a_view() {
         }
     }
 }
+
+#[test]
+fn virtual_table_cannot_expose_root_pages_to_a_write() {
+    for content in ["sqlite_schema", "pages"] {
+        let mut db = Fixture::new();
+        db.execute(&format!(
+            "CREATE TABLE t(n); CREATE VIEW pages AS SELECT rowid AS rowid, rootpage FROM sqlite_master;
+             CREATE VIRTUAL TABLE ft USING fts5(rootpage, content={content})"
+        ));
+        let reply = db.execute("INSERT INTO t SELECT * FROM ft");
+        assert!(
+            reply.starts_with("!sqlite_schema.rootpage differs"),
+            "{content}: {reply}"
+        );
+    }
+}
