@@ -155,7 +155,7 @@ impl RollingRestart {
                     None => return Ok(members),
                     Some(problem) => problem,
                 },
-                Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error.into()),
+                Err(error @ (ClientError::Interrupted | ClientError::Unauthorized(_))) => return Err(error.into()),
                 Err(error) => format!("could not fetch the cluster membership: {error}"),
             };
             if Instant::now() > deadline {

@@ -379,14 +379,14 @@ impl<'c> StreamedResponse<'c> {
     pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
             StatusCode::OK => Ok(self),
-            StatusCode::UNAUTHORIZED => Err(ClientError::Unauthorized),
             status => {
                 let mut body = Vec::new();
                 // Ignore read errors, because a partial message is still useful.
                 let _ = self.take(ERROR_BYTES_MAX).read_to_end(&mut body);
-                Err(ClientError::Status {
-                    status,
-                    body: String::from_utf8_lossy(&body).trim().to_owned(),
+                let body = String::from_utf8_lossy(&body).trim().to_owned();
+                Err(match status {
+                    StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
+                    _ => ClientError::Status { status, body },
                 })
             }
         }
@@ -441,9 +441,10 @@ pub enum ClientError {
     /// The user pressed Ctrl-C.
     #[error("cancelled")]
     Interrupted,
-    /// The credentials are wrong, or the user does not have the required permission.
-    #[error("unauthorized")]
-    Unauthorized,
+    /// The credentials are wrong, or the user does not have the required permission. Contains the server's explanation,
+    /// which is empty for wrong credentials.
+    #[error("unauthorized{}{}", if .0.is_empty() { "" } else { ": " }, .0)]
+    Unauthorized(String),
     /// The response has a status other than 200.
     #[error("server responded with {status}: {body}")]
     Status {

@@ -300,10 +300,11 @@ fn show_leader(session: &mut Session, _argument: &str) -> Result<(), ClientError
 }
 
 fn show_readiness(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    match session.client.send(&OutgoingRequest::get("readyz"))?.status() {
-        StatusCode::OK => session.print("ready"),
-        StatusCode::UNAUTHORIZED => Err(ClientError::Unauthorized),
-        _ => session.print("not ready"),
+    let response = session.client.send(&OutgoingRequest::get("readyz"))?;
+    match response.error_for_status().map(drop) {
+        Ok(()) => session.print("ready"),
+        Err(ClientError::Status { .. }) => session.print("not ready"),
+        Err(error) => Err(error),
     }
 }
 
@@ -554,7 +555,7 @@ fn watch_with_live_query(session: &mut Session, query: &str) -> Result<(), Clien
             // The first subscription failed, so fall back to polling. This is needed because rqlite does not support
             // live queries, and Quorlite does not support them for every query.
             Err(_) if shown.is_none() => return watch_by_polling(session, query, WATCH_POLL_INTERVAL),
-            Err(error @ (ClientError::Request(_) | ClientError::Unauthorized)) => return Err(error),
+            Err(error @ (ClientError::Request(_) | ClientError::Unauthorized(_))) => return Err(error),
             // The node is unreachable. The next request reconnects or fails over.
             Err(_) => {
                 session.print_error("The node is unreachable. Retrying.")?;

@@ -85,7 +85,7 @@ pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<R
     let result = send_and_print(session, path, batch);
     // A read-only user is not authorized to use `/db/request`, even for queries, so retry the query with
     // `/db/query`.
-    if is_read && !session.is_read_only_user && matches!(result, Err(ClientError::Unauthorized)) {
+    if is_read && !session.is_read_only_user && matches!(result, Err(ClientError::Unauthorized(_))) {
         let result = send_and_print(session, "db/query", batch);
         session.is_read_only_user = result.is_ok();
         return result;

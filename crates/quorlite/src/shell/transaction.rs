@@ -285,7 +285,7 @@ fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Va
     loop {
         let error = match send_end(session, "COMMIT") {
             Ok(response) if response["code"] == "outcome_unknown" => ClientError::Request(error_message(&response)),
-            outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized)) => return outcome,
+            outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized(_))) => return outcome,
             Err(error) => error,
         };
         if attempts == COMMIT_ATTEMPTS_MAX {

@@ -10,6 +10,8 @@ fn start_node_with_authentication() -> (Node, tempfile::NamedTempFile) {
     let mut users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "ada", "password": "s3:cret", "perms": ["all"]},
                    {"username": "reader", "password": "r3ad", "perms": ["query"]},
+                   {"username": "app", "perms": ["query"],
+                    "token_hash": "b46c09677343261f0b439a472422225e3a230c9c094d6ab16762e2036b597053"},
                    {"username": "*", "perms": ["ready"]}]"#;
     users.write_all(text.as_bytes()).unwrap();
     let path = users.path().to_str().unwrap().to_owned();
@@ -28,7 +30,10 @@ fn a_read_only_user_can_query_but_not_write() {
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
     assert_eq!(run(&["-e", "SELECT 6*7 AS n", "-e", "SELECT 7 AS n"]), "n\n42\nn\n7\n");
-    assert_eq!(run(&["-e", "CREATE TABLE pet(id)"]), "ERR! unauthorized\n");
+    assert_eq!(
+        run(&["-e", "CREATE TABLE pet(id)"]),
+        "ERR! unauthorized: permission denied: this request requires the \"execute\" permission\n"
+    );
 }
 
 #[test]
@@ -61,5 +66,24 @@ fn passwords_need_not_be_on_the_command_line() {
             assert_eq!(succeeded, should_succeed, "{line:?} {args:?} {password:?}: {printed}");
             assert!(!printed.contains("cret"), "{printed}");
         }
+    }
+}
+
+#[test]
+fn shell_authenticates_with_a_token() {
+    let (node, _users) = start_node_with_authentication();
+    let file = node.write_file("token", "t0ken\n");
+    for (args, variable, expected) in [
+        (vec!["--token-file", &file], None, "n\n7\n"),
+        (vec![], Some("t0ken"), "n\n7\n"),
+        (vec![], Some("wrong"), "unauthorized\n"),
+    ] {
+        let mut command = node.shell_command(&["--csv", "-e", "SELECT 7 AS n"]);
+        command
+            .args(&args)
+            .envs(variable.map(|token| ("QUORLITE_TOKEN", token)));
+        let output = command.output().unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(printed.ends_with(expected), "{args:?} {variable:?}: {printed}");
     }
 }
