@@ -407,14 +407,11 @@ impl LiveQueryRunner {
             if is_changed {
                 tokio::time::sleep_until(self.next_run).await;
             }
+            // The timeout only makes the loop check for subscribers.
+            let _ = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.reader.wait_for_changes()).await;
             // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
-            // query's tables are unknown, also poll the applied index so that these writes trigger a rerun.
-            let may_miss_changes = tokio::select! {
-                () = self.reader.wait_for_changes() => false,
-                () = tokio::time::sleep(IDLE_CHECK_INTERVAL) => self.tables.is_none(),
-            };
-            is_changed =
-                self.scan_changes().await || may_miss_changes && self.applied_index() > self.applied_before_run;
+            // query's tables are unknown, every entry therefore triggers a rerun.
+            is_changed = self.scan_changes().await || self.tables.is_none() && self.reader.position() > self.applied_before_run;
         }
     }
 
