@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
-use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, temp_data_dir};
+use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
 
@@ -267,13 +267,13 @@ async fn new_leader_delivers_pending_changes() {
 }
 
 /// Reads a stream of JSON lines.
-struct JsonLineStream {
+pub struct JsonLineStream {
     body: Incoming,
     rest: Vec<u8>,
 }
 
 impl JsonLineStream {
-    async fn open(server: &TestServer, target: &str) -> Self {
+    pub async fn open(server: &TestServer, target: &str) -> Self {
         let socket = TcpStream::connect(&server.http).await.unwrap();
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(socket))
             .await
@@ -296,7 +296,7 @@ impl JsonLineStream {
     }
 
     /// Returns the next line of the stream as a JSON value, skipping empty lines.
-    async fn next(&mut self) -> Value {
+    pub async fn next(&mut self) -> Value {
         loop {
             if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.rest.drain(..=end).collect();
@@ -586,4 +586,53 @@ async fn live_query_of_a_pragma_is_updated() {
     assert_eq!(live.next().await["rows"], json!([[0]]));
     server.post_text("/db/execute", r#"["PRAGMA user_version=4"]"#).await;
     assert_eq!(live.next().await["added"], json!([[4]]));
+}
+
+#[tokio::test]
+async fn event_id_is_rejected_by_another_cluster() {
+    let (mut servers, mut ids, mut temp_dirs) = (Vec::new(), Vec::new(), Vec::new());
+    for rows in [1, 10] {
+        let (temp_dir, dir) = temp_data_dir();
+        let server = TestServer::start(&dir, &[]).await;
+        server.post_text("/db/execute", CREATE_TABLE).await;
+        let mut feed = JsonLineStream::open(&server, "/db/changes").await;
+        feed.next().await;
+        insert_rows(&server, rows).await;
+        ids.push(feed.next().await["id"].as_str().unwrap().to_owned());
+        servers.push(server);
+        temp_dirs.push(temp_dir);
+    }
+    let mut resumed = JsonLineStream::open(&servers[1], &format!("/db/changes?from={}", ids[1])).await;
+    assert_eq!(resumed.next().await["id"], ids[1]);
+    assert_eq!(resumed.next().await["events"][0]["new_row_id"], 2);
+    // The second cluster has an entry with the same index, but the entry belongs to a different history.
+    let headers = [("accept", "text/event-stream"), ("last-event-id", ids[0].as_str())];
+    let rejected = servers[1].send(Method::GET, "/db/changes", &headers, "").await;
+    assert_eq!(rejected.status, 409, "{}", rejected.body);
+    assert_eq!(servers[1].get("/db/changes?from=x-1").await.status, 400);
+}
+
+#[tokio::test]
+async fn event_id_survives_failover_but_not_quorum_loss_recovery() {
+    let mut cluster = TestCluster::form().await;
+    let id = JsonLineStream::open(&cluster.nodes[0], "/db/changes")
+        .await
+        .next()
+        .await["id"]
+        .clone();
+    let target = format!("/db/changes?from={}", id.as_str().unwrap());
+    for node in &cluster.nodes {
+        assert_eq!(JsonLineStream::open(node, &target).await.next().await["id"], id);
+    }
+    let addresses = Addresses {
+        http: cluster.nodes[0].http.clone(),
+        raft: cluster.nodes[0].raft.clone(),
+    };
+    cluster.nodes.clear();
+    let dir = cluster.dir(0);
+    let (code, _, error) = run_quorlited(&["recover", "--yes", "--single-node", dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{error}");
+    let survivor = TestServer::spawn(&dir, &addresses, &["-node-id", "n1"]);
+    survivor.wait_ready().await;
+    assert_eq!(survivor.get(&target).await.status, 409);
 }

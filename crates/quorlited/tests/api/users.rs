@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use tempfile::TempDir;
 
+use crate::changes::JsonLineStream;
 use crate::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
 
 /// The test users. Any client may read a node's status, and nodes join as `ada`, `replica` or `copy`.
@@ -481,4 +482,43 @@ async fn transaction_token_is_bound_to_its_user() {
         let response = server.send(Method::POST, target, &headers, body).await;
         assert_eq!(response.status, status, "{user} {target}: {}", response.body);
     }
+}
+
+#[tokio::test]
+async fn ticket_opens_only_its_own_stream_on_any_node() {
+    let mut fixture = AuthFixture::new();
+    let verbose = ["-raft-log-level", "DEBUG"];
+    let leader = fixture.start("n1", USERS_JSON, &verbose).await;
+    let join = ["-join", leader.raft.as_str(), "-join-as", "ada"];
+    let follower = fixture.start("n2", USERS_JSON, &[&join[..], &verbose].concat()).await;
+    let issue = async |parameters: &str| {
+        let issued = post_as_user(&leader, "reader:r", &format!("/db/ticket?{parameters}"), "").await;
+        issued.json()["ticket"].as_str().unwrap().to_owned()
+    };
+    let (for_query, for_feed) = (issue("q=SELECT+1").await, issue("tables=t").await);
+    let mut live = JsonLineStream::open(&follower, &format!("/db/subscribe?q=SELECT%201&ticket={for_query}")).await;
+    assert_eq!(live.next().await["rows"], serde_json::json!([[1]]));
+    JsonLineStream::open(&follower, &format!("/db/changes?tables=t&ticket={for_feed}")).await;
+    for (method, target, ticket) in [
+        (Method::GET, "/db/subscribe?q=SELECT+2&", &for_query),
+        (Method::POST, "/db/subscribe?q=SELECT+1&", &for_query),
+        (Method::GET, "/db/query?q=SELECT+1&", &for_query),
+        (Method::POST, "/db/ticket?q=SELECT+1&", &for_query),
+        (Method::GET, "/db/changes?", &for_query),
+        (Method::GET, "/db/changes?", &for_feed),
+    ] {
+        let rejected = follower
+            .send(method, &format!("{target}ticket={ticket}"), &[], "")
+            .await;
+        assert_eq!(
+            (rejected.status, rejected.header("www-authenticate")),
+            (401, None),
+            "{target}"
+        );
+    }
+    // Changing the password revokes the ticket, and ends the stream that the ticket has opened.
+    fixture.write_file("n2", &USERS_JSON.replace(r#""password":"r""#, r#""password":"new""#));
+    let ended = live.next().await;
+    assert!(ended["error"].as_str().unwrap().contains("ticket"), "{ended}");
+    assert!(!leader.log().contains(&for_query) && !follower.log().contains(&for_query));
 }
