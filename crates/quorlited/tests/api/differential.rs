@@ -2,11 +2,13 @@
 //!
 //! Each seed interleaves three clients. Each client uses one of the front ends, sends each request to a random node of
 //! a three-node cluster, and has a plain SQLite connection as its oracle. The test compares rows, column names, error
-//! codes and messages, counters, autocommit state and the final content of the database.
+//! codes and messages, counters, autocommit state and the final content of the database. After each step, the change
+//! feed consumers and live queries in [`consumer`] must also match the oracle.
 //!
 //! `QUORLITE_SESSION_SEEDS=100..200` selects other seeds than the default ones.
 
 mod client;
+mod consumer;
 mod generate;
 mod oracle;
 
@@ -20,6 +22,7 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use self::client::{Client, FRONT_ENDS};
+use self::consumer::Consumers;
 use self::generate::{Action, Constraints, Generator, SCHEMA, Statement};
 use self::oracle::Oracle;
 use crate::cluster::TestCluster;
@@ -158,6 +161,7 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
     let mut generator = Generator::new(seed);
     let mut oracle = reset(&cluster.nodes[0]).await;
     let mut history = format!("seed {seed}\n");
+    let mut consumers = Consumers::open(&cluster.nodes, &oracle).await;
     let mut clients = Vec::new();
     for position in 0..3 {
         let front_end = FRONT_ENDS[(usize::try_from(seed).unwrap() + position) % FRONT_ENDS.len()];
@@ -190,8 +194,16 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
         } else if oracle.is_autocommit(id) {
             client.forget_transaction();
         }
+        consumers.assert_converged(&oracle, &history).await;
     }
     assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
+    // A last write that every consumer sees makes them read any wrong messages that are still pending.
+    let last = "INSERT INTO parent(id) VALUES(1000)";
+    cluster.nodes[0]
+        .post_text("/db/execute", &json!([last]).to_string())
+        .await;
+    oracle.execute(0, &Statement::plain(last));
+    consumers.assert_converged(&oracle, &history).await;
 }
 
 /// Like `sqlite3 -bail`, the shell stops at the first error and rolls back an open transaction. Each seed therefore

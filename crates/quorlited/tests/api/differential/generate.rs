@@ -53,6 +53,7 @@ const SCHEMA_CHANGES: &[&str] = &[
     "CREATE TABLE <|IF NOT EXISTS> extra(a, b, c)",
     "DROP TABLE <|IF EXISTS> extra",
     "ALTER TABLE extra <ADD COLUMN d DEFAULT 7|DROP COLUMN b|RENAME COLUMN c TO e>",
+    "ALTER TABLE <extra RENAME TO spare|spare RENAME TO extra>",
     "CREATE <|UNIQUE> INDEX by_n ON parent(n)",
     "DROP <INDEX by_n|VIEW recent|TRIGGER audit|TRIGGER guard>",
     "CREATE VIEW recent AS SELECT id, name FROM parent WHERE id != #",

@@ -154,20 +154,38 @@ impl Oracle {
         }
     }
 
-    /// Returns queries that together read the schema and all rows, each with its result.
-    pub fn content(&self) -> Vec<(String, Vec<Vec<Value>>)> {
+    /// Returns the committed content of the database; see [`read_content`].
+    pub fn content(&self) -> Content {
         self.observer.execute_batch(REFRESH).unwrap();
-        let read = |sql: String| {
-            let observed = run_statement(&self.observer, &Statement::plain(&sql)).unwrap();
-            (sql, observed.rows)
-        };
-        let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
-        let tables = schema.1.iter().filter(|row| row[1] == "table");
-        let queries = tables.map(|row| format!("SELECT * FROM {} ORDER BY 1, 2", row[0]));
-        let mut content: Vec<_> = queries.chain(["PRAGMA user_version".to_owned()]).map(read).collect();
-        content.insert(0, schema);
+        let mut content = read_content(&self.observer);
+        let version = "PRAGMA user_version";
+        content.push((version.to_owned(), self.query(version).unwrap()));
         content
     }
+
+    /// Runs a query on the committed content. Returns `None` if the query fails.
+    pub fn query(&self, sql: &str) -> Option<Vec<Vec<Value>>> {
+        let observed = run_statement(&self.observer, &Statement::plain(sql));
+        observed.ok().map(|observed| observed.rows)
+    }
+}
+
+/// Queries, each with its result.
+pub type Content = Vec<(String, Vec<Vec<Value>>)>;
+
+/// Reads the name, type and definition of each schema object, followed by the rows of each table in the same order.
+pub fn read_content(connection: &Connection) -> Content {
+    let read = |sql: String| {
+        let observed = run_statement(connection, &Statement::plain(&sql)).unwrap();
+        (sql, observed.rows)
+    };
+    let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
+    let tables = schema.1.iter().filter(|row| row[1] == "table");
+    let mut content: Content = tables
+        .map(|row| read(format!("SELECT * FROM {} ORDER BY 1, 2", row[0])))
+        .collect();
+    content.insert(0, schema);
+    content
 }
 
 fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Result<Observed> {
