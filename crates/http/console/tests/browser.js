@@ -10,6 +10,7 @@ import { failover } from "./pages/failover.js";
 import { accessibility } from "./pages/accessibility.js";
 import { permissions } from "./pages/permissions.js";
 import { query } from "./pages/query.js";
+import { stream } from "./pages/stream.js";
 
 const nodes = Object.fromEntries(process.env.QUORLITE_NODES.split(",").map((pair) => pair.split("=")));
 const acknowledgments = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
@@ -62,8 +63,8 @@ async function open(url, options = {}) {
   return page;
 }
 
-const world = { nodes, controlNode, execute, leader, open };
-const tests = { ...cluster, ...query, ...data, ...backup, ...accessibility, ...permissions, ...failover };
+const world = { browser, nodes, controlNode, execute, leader, open };
+const tests = { ...cluster, ...query, ...data, ...backup, ...accessibility, ...permissions, ...stream, ...failover };
 const filters = process.argv.slice(2);
 let failed = 0;
 for (const [name, test] of Object.entries(tests)) {
