@@ -411,7 +411,8 @@ impl LiveQueryRunner {
             let _ = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.reader.wait_for_changes()).await;
             // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
             // query's tables are unknown, every entry therefore triggers a rerun.
-            is_changed = self.scan_changes().await || self.tables.is_none() && self.reader.position() > self.applied_before_run;
+            is_changed =
+                self.scan_changes().await || self.tables.is_none() && self.reader.position() > self.applied_before_run;
         }
     }
 
