@@ -164,8 +164,14 @@ impl AccessControl {
             permission,
             credentials,
         };
-        let credentials = caller.credentials.as_ref();
-        let Some(credentials) = credentials.filter(|_| !caller.public_permissions.allows(permission)) else {
+        // A public permission needs no login. `query` is the exception, because it opens libSQL streams and
+        // transactions, which go on to use the caller's other permissions.
+        let is_public = caller.public_permissions.allows(permission);
+        let Some(credentials) = caller
+            .credentials
+            .as_ref()
+            .filter(|_| !is_public || permission == Permission::Query)
+        else {
             return Authorization::Decided(caller.authorize(Grant::default()));
         };
         let found = match from {
@@ -174,6 +180,7 @@ impl AccessControl {
         };
         match found {
             CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
+            CredentialLookup::Invalid if is_public => Authorization::Decided(caller.authorize_anonymously()),
             CredentialLookup::Invalid | CredentialLookup::Unverified => {
                 let (file, audit_log) = (Arc::clone(file), self.audit_log.clone());
                 Authorization::Pending(Box::pin(async move {
@@ -185,7 +192,10 @@ impl AccessControl {
                     if let (Err(AccessDenied::Unauthorized), Some(audit_log)) = (&grant, audit_log) {
                         audit_log.log_failed_login(name.as_deref(), from);
                     }
-                    caller.authorize(grant?)
+                    match grant {
+                        Err(_) if is_public => caller.authorize_anonymously(),
+                        grant => caller.authorize(grant?),
+                    }
                 }))
             }
         }
@@ -348,8 +358,21 @@ struct PendingCaller {
 }
 
 impl PendingCaller {
+    /// Authorizes the caller as if it had presented no credentials.
+    fn authorize_anonymously(self) -> Result<CallerIdentity, AccessDenied> {
+        Self {
+            credentials: None,
+            ..self
+        }
+        .authorize(Grant::default())
+    }
+
     /// Authorizes the caller if `grant`, combined with the public permissions, includes the required permission.
-    fn authorize(self, grant: Grant) -> Result<CallerIdentity, AccessDenied> {
+    fn authorize(self, mut grant: Grant) -> Result<CallerIdentity, AccessDenied> {
+        // Logging in must not hide tables that anonymous callers can read.
+        grant
+            .tables
+            .take_if(|_| self.public_permissions.allows(Permission::Query));
         let permissions = grant.permissions.union(self.public_permissions);
         if let Err(denied) = permissions.require(self.permission) {
             return Err(grant.name.map_or(AccessDenied::Unauthorized, |_| denied));

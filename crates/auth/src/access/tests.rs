@@ -278,3 +278,18 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
         [AccessDenied::InvalidTicket, AccessDenied::MissingPermission(Query)]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn user_keeps_other_permissions_when_queries_are_public() {
+    let users = r#"[{"username":"ada","password":"s3cret","perms":["execute"]},{"username":"*","perms":["query"]}]"#;
+    let access = Fixture::new(users).load_access_control();
+    for (credentials, can_write) in [
+        (ada_credentials("s3cret"), true),
+        (ada_credentials("wrong"), false),
+        (Some(Credentials::token("unknown")), false),
+        (None, false),
+    ] {
+        let identity = access.authorize(credentials, Query, CLIENT_ADDRESS).await.unwrap();
+        assert_eq!(identity.has_permission(Execute), can_write);
+    }
+}
