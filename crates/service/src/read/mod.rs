@@ -359,11 +359,18 @@ fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
 struct MeteredEncoder<E> {
     encoder: E,
     denial: Option<Exhausted>,
+    /// The size of the values in all large rows, which the response cannot be smaller than. It lets a response that
+    /// exceeds its size limit fail before the first part of such a row is sent.
+    large_rows_bytes: u64,
 }
 
 impl<E: ResultEncoder> MeteredEncoder<E> {
     fn new(encoder: E) -> Self {
-        Self { encoder, denial: None }
+        Self {
+            encoder,
+            denial: None,
+            large_rows_bytes: 0,
+        }
     }
 
     fn pause_if_full(&self) -> ControlFlow<()> {
@@ -383,10 +390,16 @@ impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
         match total_value_bytes(cells) {
             _ if self.denial.is_some() => ControlFlow::Continue(()),
             ..CHUNK_BYTES => self.encoder.row(cells),
-            bytes => self.encoder.large_row(cells, bytes).unwrap_or_else(|denial| {
-                self.denial = Some(denial);
-                ControlFlow::Continue(())
-            }),
+            bytes => match self.encoder.large_row(cells, bytes) {
+                Ok(flow) => {
+                    self.large_rows_bytes += bytes as u64;
+                    flow
+                }
+                Err(denial) => {
+                    self.denial = Some(denial);
+                    ControlFlow::Continue(())
+                }
+            },
         }?;
         self.pause_if_full()
     }
@@ -481,7 +494,8 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
             }
         };
         self.bytes += chunk.len() as u64;
-        if self.bytes_max > 0 && self.bytes > self.bytes_max {
+        let large_rows_bytes = self.sink.as_ref().map_or(0, |sink| sink.large_rows_bytes);
+        if self.bytes_max > 0 && self.bytes.max(large_rows_bytes) > self.bytes_max {
             return Err(result_too_large_error(self.bytes_max));
         }
         Ok(Some(chunk))

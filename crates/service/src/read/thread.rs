@@ -146,6 +146,9 @@ impl<E: ResultEncoder> ChunkSink<E> {
     /// Sends all full chunks. `flow` is the result of the encoder, which stops the read unless it only paused for them.
     fn send_full_chunks(&mut self, mut flow: ControlFlow<()>) -> ControlFlow<()> {
         while self.metered.encoder.has_full_chunk() {
+            if self.chunks.fail_if_too_large(self.metered.large_rows_bytes) {
+                return ControlFlow::Break(());
+            }
             self.chunks.push_chunk(self.metered.encoder.take())?;
             flow = ControlFlow::Continue(());
         }
@@ -296,7 +299,11 @@ impl BodySender {
     /// returns true.
     fn add_bytes_or_fail(&mut self, bytes: usize) -> bool {
         self.bytes += bytes as u64;
-        let is_too_large = self.bytes_max > 0 && self.bytes > self.bytes_max;
+        self.fail_if_too_large(self.bytes)
+    }
+
+    fn fail_if_too_large(&mut self, response_bytes: u64) -> bool {
+        let is_too_large = self.bytes_max > 0 && response_bytes > self.bytes_max;
         if is_too_large {
             self.send_error(result_too_large_error(self.bytes_max));
         }
