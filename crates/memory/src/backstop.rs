@@ -27,6 +27,9 @@ const FILL_BYTES_PER_MS: usize = 1 << 20;
 const INTERVAL_MIN_MS: usize = 10;
 const INTERVAL_MAX_MS: usize = 1000;
 
+/// Interval between releases of free memory while memory use is not growing.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Minimum interval between warnings about memory pressure.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -121,6 +124,7 @@ pub fn release_free_memory() {
 fn watch_memory() {
     let (release_bytes, pressure_bytes) = (limit() / 100 * RELEASE_PERCENT, limit() / 100 * PRESSURE_PERCENT);
     let mut last_warning: Option<Instant> = None;
+    let mut last_release = (Instant::now(), 0);
     loop {
         let used = ProcessMemory::read().anonymous;
         if used < pressure_bytes {
@@ -136,8 +140,12 @@ fn watch_memory() {
                 );
             }
         }
-        if used >= release_bytes {
+        // Releasing takes milliseconds, so repeat it only rarely while memory use is high but not growing.
+        if used >= release_bytes
+            && (used > last_release.1 + limit() / 100 || last_release.0.elapsed() >= RELEASE_INTERVAL)
+        {
             release_free_memory();
+            last_release = (Instant::now(), ProcessMemory::read().anonymous);
         }
         let interval_ms = pressure_bytes.saturating_sub(used) / FILL_BYTES_PER_MS;
         thread::sleep(Duration::from_millis(

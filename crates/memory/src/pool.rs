@@ -60,7 +60,7 @@ impl Share {
     ///
     /// * Seven eighths of `Results` exceed `Apply`. Storing a value and returning it both take two copies, so a node
     ///   can return what it could store.
-    /// * `Writes` holds two copies of everything in `QueuedWrites` or `Transactions`, so both can always be proposed.
+    /// * `Writes` holds two copies of everything in `QueuedWrites` or `Transactions`, so both fit in a proposal.
     const fn definition(self) -> (&'static str, usize) {
         match self {
             Self::Headers => ("headers", 1),
@@ -225,6 +225,8 @@ impl Reservation {
         }
         let (pool, more) = (self.pool, bytes - self.bytes);
         let fill_max = match pool.cancel_above.load(Relaxed) {
+            // The work has been done, and dropping a tiny result would only hide its outcome from the client.
+            _ if bytes <= NEVER_CANCELED_BYTES && self.share == Share::Results => usize::MAX,
             cancel_above if bytes <= SMALL_BYTES.min(cancel_above) => pool.share_limit(self.share),
             usize::MAX => pool.large_limit(self.share),
             _ => 0,

@@ -19,7 +19,7 @@ const RELEASE_ABOVE_BYTES: usize = 4 << 20;
 
 /// Size of a connection's page cache in KiB, unless the node is short of memory. This is SQLite's default.
 pub(crate) const CACHE_KIB_MAX: usize = 2048;
-const CACHE_KIB_MIN: usize = 256;
+const CACHE_KIB_MIN: usize = 128;
 
 /// How one kind of connection divides its third of [`Share::Caches`]. A small node has smaller page caches, and then
 /// fewer connections.

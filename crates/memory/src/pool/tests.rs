@@ -51,3 +51,11 @@ fn pressure_rejects_growth_and_cancels_the_largest_reservations_first() {
     POOL.end_pressure();
     assert!(reservations[0].check_canceled().is_ok() && reservations[1].try_grow(1).is_ok());
 }
+
+#[test]
+fn tiny_result_is_granted_while_its_share_is_overdrawn() {
+    static POOL: MemoryPool = MemoryPool::new(80 * MB);
+    let [mut unsent, mut result] = [(); 2].map(|()| Reservation::in_pool(&POOL, Share::Results));
+    unsent.resize(80 * MB);
+    assert!(result.try_resize(100).is_ok() && result.try_resize(SMALL_BYTES).is_err());
+}
