@@ -33,5 +33,5 @@ fn oracle_seeds_pass_and_are_deterministic() {
 fn rejects_an_unknown_argument() {
     let output = run_simulator(&["--sed", "1"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("unknown argument --sed"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("unexpected argument '--sed'"));
 }

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use backup::testing::{Fault, TestBucket};
 
-use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster, assert_same_content};
-use crate::server::{Addresses, TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
+use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
 /// configuration's JSON object.

@@ -3,8 +3,7 @@
 use hyper::Method;
 use tokio_rustls::TlsConnector;
 
-pub use crate::server::assert_same_content;
-use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
 
 /// Flags for tests that need the first node to remain the leader. With the default timeout, a busy machine can delay
 /// heartbeats for long enough to cause an election.

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::cluster::{TestCluster, assert_same_content};
-use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::cluster::TestCluster;
+use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Number of files to try if `HOSTILE_FILES` is not set.
 const DEFAULT_FILE_COUNT: u64 = 24;

@@ -9,9 +9,9 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use zip::write::SimpleFileOptions;
 
-use crate::cluster::{TestCluster, assert_same_content};
+use crate::cluster::TestCluster;
 use crate::headers::sqlite_header_dir;
-use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 
