@@ -56,7 +56,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
-/// [`RETRY_DELAY`] and doubles, so the request is dropped only if the shortage lasts for 25 seconds.
+/// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
 const RESOURCE_RETRIES_MAX: u32 = 8;
 
 /// Number of retries after a request has exceeded its timeout. Each retry blocks all other writes for a whole timeout.
