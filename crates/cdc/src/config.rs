@@ -91,7 +91,7 @@ impl Config {
     ///
     /// The error identifies the invalid file or field.
     pub fn read(flag: &str) -> Result<Self, Error> {
-        let text = if flag == STDOUT_ENDPOINT || flag.starts_with("http://") || flag.starts_with("https://") {
+        let text = if flag == STDOUT_ENDPOINT || flag.contains("://") {
             json!({"endpoint": flag}).to_string()
         } else {
             fs::read_to_string(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?
@@ -152,7 +152,8 @@ fn build_endpoint(fields: &ConfigObject) -> ConfigResult<CdcEndpoint> {
     }
     let url = Url::parse(&text).ok();
     let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-    let url = url.ok_or_else(|| format!("endpoint {text:?} is neither stdout nor an http:// or https:// URL"))?;
+    // Do not quote the endpoint, because the password in an invalid URL cannot be identified and redacted.
+    let url = url.ok_or("endpoint is neither stdout nor a valid http:// or https:// URL")?;
     let read_pem = |name| tls.raw_string(name)?.as_deref().map(read_file).transpose();
     let tls = TlsSettings {
         server_name: tls.raw_string("server_name")?,

@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 
 use hyper::StatusCode;
-use service::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
+use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 
 use crate::json::results::ResponseTail;
 use crate::request::ApiRequest;
@@ -94,4 +94,14 @@ fn go_style_os_error(error: &str) -> String {
     letters
         .next()
         .map_or(String::new(), |first| first.to_lowercase().chain(letters).collect())
+}
+
+/// Builds the response to a request that access control has denied.
+pub fn access_denied(denied: AccessDenied) -> ApiResponse {
+    match denied {
+        AccessDenied::Throttled | AccessDenied::NoTicketKey => retry_later(denied),
+        AccessDenied::Unauthorized | AccessDenied::MissingPermission(_) | AccessDenied::InvalidTicket => {
+            ApiResponse::failure(StatusCode::UNAUTHORIZED, denied)
+        }
+    }
 }

@@ -160,7 +160,12 @@ impl RowChanges {
         unknown.map(|table| table.name.clone())
     }
 
-    /// Sets the columns of a table returned by [`Self::table_without_columns`].
+    /// Returns whether the columns of `table` have been set since the last schema change.
+    pub(crate) fn has_columns(&self, table: &[u8]) -> bool {
+        self.captured.lock().encoded_tables.contains_key(table)
+    }
+
+    /// Sets the columns of a table, e.g. one returned by [`Self::table_without_columns`].
     pub(crate) fn set_columns(&self, name: &[u8], columns: Vec<String>) {
         let encoded = ChangeGroup::encode_table(&ChangedTable {
             name: String::from_utf8_lossy(name).into_owned(),

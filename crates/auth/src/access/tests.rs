@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{AccessControl, AccessDenied, FAILED_LOGIN_DELAY, RELOAD_INTERVAL};
-use crate::Credentials;
+use super::{AccessControl, AccessDenied, RELOAD_INTERVAL};
 use crate::Permission::{Execute, Query, Status};
-use crate::users::{self, Error};
+use crate::users::{self, Error, FAILED_LOGIN_DELAY};
+use crate::{Credentials, Ticket};
 
 struct Fixture {
     _dir: tempfile::TempDir,
@@ -115,6 +115,7 @@ async fn password_guessing_is_throttled_without_delaying_cached_logins() {
         match guess.await.unwrap() {
             Err(AccessDenied::Throttled) => throttled += 1,
             Err(AccessDenied::Unauthorized) => checked += 1,
+            Err(other) => panic!("unexpected error: {other:?}"),
             // The correct password was cached by the login from the other address.
             Ok(_) => {}
         }
@@ -124,6 +125,24 @@ async fn password_guessing_is_throttled_without_delaying_cached_logins() {
         "{checked} checked, {throttled} throttled"
     );
     assert!(start.elapsed() <= 3 * FAILED_LOGIN_DELAY);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cached_password_cannot_be_found_by_concurrent_guessing() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let log_in = |password: &str, from| access.authorize(ada_credentials(password), Query, from);
+    assert!(log_in("s3cret", CLIENT_ADDRESS).await.is_ok());
+    let mut guesses = Vec::new();
+    for guess in ["1", "2", "3", "4", "s3cret"] {
+        guesses.push(tokio::spawn(log_in(guess, CLIENT_ADDRESS)));
+    }
+    let start = Instant::now();
+    assert!(log_in("s3cret", Some(([192, 0, 2, 2], 1).into())).await.is_ok());
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    assert_eq!(guesses.pop().unwrap().await.unwrap(), Err(AccessDenied::Throttled));
+    let start = Instant::now();
+    assert!(log_in("s3cret", CLIENT_ADDRESS).await.is_ok());
+    assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test]
@@ -211,4 +230,51 @@ async fn everything_is_allowed_without_users_file() {
     // The credentials are kept because the request may be forwarded to a leader that does have a users file.
     assert_eq!(authorization.credentials(), ada_credentials("any").as_ref());
     assert!(AccessControl::from_file("/nowhere".as_ref(), "").is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
+    let token_hash = users::hash_token("t0ken");
+    let text = format!(
+        r#"[{{"username":"ada","password":"s3cret","perms":["all"]}},
+            {{"username":"ada","token_hash":"{token_hash}","perms":["query"],"tables":["pet"]}}]"#
+    );
+    let fixture = Fixture::new(&text);
+    let [issuer, peer, stranger] =
+        [1, 1, 2].map(|key| fixture.load_access_control().with_ticket_key(move || Some([key; 32])));
+    let (now, ttl) = (std::time::SystemTime::now(), Duration::from_secs(60));
+    let mut tickets = Vec::new();
+    for credentials in [ada_credentials("s3cret"), Some(Credentials::token("t0ken"))] {
+        let user = issuer.authorize(credentials, Query, None).await.unwrap();
+        let text = issuer.issue_ticket(&user, "q=1", now + ttl).unwrap();
+        let present = |text: &str, scope: &str| Ticket {
+            text: text.to_owned(),
+            scope: scope.to_owned(),
+        };
+        let ticket = present(&text, "q=1");
+        let holder = peer.authorize_ticket(&ticket, now).unwrap();
+        assert_eq!((holder.name(), holder.tables()), (user.name(), user.tables()));
+        assert!(holder.has_permission(Query) && !holder.has_permission(Execute));
+        for denied in [
+            peer.authorize_ticket(&ticket, now + ttl),
+            stranger.authorize_ticket(&ticket, now),
+            peer.authorize_ticket(&present(&text, "q=2"), now),
+            peer.authorize_ticket(&present(&format!("9{text}"), "q=1"), now),
+            peer.authorize_ticket(&present(&text[..text.len() - 2], "q=1"), now),
+            peer.authorize_ticket(&present("99999999999.\u{e9}1.", "q=1"), now),
+        ] {
+            assert_eq!(denied, Err(AccessDenied::InvalidTicket));
+        }
+        tickets.push(ticket);
+    }
+    std::fs::write(&fixture.path, text.replace("s3cret", "n3w").replace("query", "status")).unwrap();
+    tokio::time::advance(RELOAD_INTERVAL).await;
+    let denials: Vec<_> = tickets
+        .iter()
+        .map(|ticket| peer.authorize_ticket(ticket, now).unwrap_err())
+        .collect();
+    assert_eq!(
+        denials,
+        [AccessDenied::InvalidTicket, AccessDenied::MissingPermission(Query)]
+    );
 }

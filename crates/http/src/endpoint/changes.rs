@@ -5,23 +5,24 @@
 //! disk instead of in memory (invariant D12).
 
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::stream;
-use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
+use hyper::{Method, StatusCode};
 use memory::{OutputBuffer, Share};
-use service::changes::{ChangeItem, ChangeReader};
+use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
-use service::{CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, TruncatedBody};
+use service::{
+    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, Ticket, TruncatedBody,
+};
 use tokio::time::Instant;
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::{ApiRoute, GET, GET_POST, json_route, sql};
+use crate::endpoint::{ApiRoute, GET, GET_POST, POST, json_route, sql};
 use crate::failure;
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
 use crate::live::{MessageSource, Subscription};
@@ -33,7 +34,12 @@ use crate::response::ApiResponse;
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(handle_changes(request))),
     json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(handle_subscribe(request))),
+    json_route("/db/ticket", Exactly, POST, Permission::Query, |request| Box::pin(async move { handle_ticket(request) })),
 ];
+
+/// The lifetime of a ticket, unless the client sets `ttl`.
+const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
+const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
@@ -54,26 +60,24 @@ const RECONNECT_DELAY_MS: u32 = 1000;
 const SSE_CONTENT_TYPE: &str = "text/event-stream";
 const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
-/// Handles `/db/changes`: streams the changes after the log index in `Last-Event-ID` or `from`. Without either, streams
+/// Handles `/db/changes`: streams the changes after the position in `Last-Event-ID` or `from`. Without either, streams
 /// only future changes.
 async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
-    let after = match request
-        .header("last-event-id")
-        .map(Cow::Borrowed)
+    let after = request.header("last-event-id").map(Cow::Borrowed);
+    let after = after
         .or_else(|| request.params.text("from"))
+        .map(|text| EventId::parse(&text));
+    if after == Some(None) {
+        let error = "from and Last-Event-ID must be the id of the last message that you have received, or a log index \
+                     such as the raft_index of a write";
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+    }
+    let (reader, cluster) = match request
+        .service()
+        .open_change_reader(&request.caller, after.flatten())
+        .await
     {
-        None => None,
-        Some(text) => match text.parse() {
-            Ok(index) => Some(index),
-            Err(_) => {
-                let error = "the from parameter must be the last log index that you have received, such as the raft_index \
-                     of a write";
-                return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
-            }
-        },
-    };
-    let reader = match request.service().open_change_reader(&request.caller, after).await {
-        Ok(reader) => reader,
+        Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
         Err(error) => return failure::operation_error(request, "", &error),
     };
@@ -82,6 +86,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         reader,
+        cluster,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
         feed: FeedEncoder::new(ChangeView::all()),
@@ -112,6 +117,53 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
     }
 }
 
+/// Handles `/db/ticket`: issues a ticket for the live query in `q`, or otherwise for the change feed of `tables`.
+fn handle_ticket(request: &ApiRequest) -> ApiResponse {
+    let ttl = request
+        .params
+        .text("ttl")
+        .map_or(Some(TICKET_TTL_DEFAULT), |ttl| common::duration::parse(&ttl));
+    let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
+    };
+    let scope = ticket_scope(request, if request.params.has_flag("q") { "q" } else { "tables" });
+    match request
+        .service()
+        .access()
+        .issue_ticket(&request.caller.identity, &scope, SystemTime::now() + ttl)
+    {
+        Ok(ticket) => {
+            let issued = serde_json::json!({"expires_in": ttl.as_secs(), "ticket": ticket});
+            ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
+        }
+        Err(denied) => failure::access_denied(denied),
+    }
+}
+
+/// Returns the request's ticket, if it has one and its endpoint accepts tickets. A POST request cannot use a ticket,
+/// because its query is in the body and would not be covered by the ticket's scope.
+pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
+    let text = request
+        .params
+        .text("ticket")
+        .filter(|_| request.method == Method::GET)?
+        .into_owned();
+    let scope = match request.uri.path() {
+        "/db/changes" => ticket_scope(request, "tables"),
+        "/db/subscribe" => ticket_scope(request, "q"),
+        _ => return None,
+    };
+    Some(Ticket { text, scope })
+}
+
+/// Returns the scope that restricts a ticket to the request's value of the parameter `name`.
+fn ticket_scope(request: &ApiRequest, name: &str) -> String {
+    format!(
+        "{name}={}",
+        request.params.bytes(name).unwrap_or_default().escape_ascii()
+    )
+}
+
 /// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
 /// browser's `EventSource` and the error is temporary, e.g. the node is starting or there is no leader.
 fn client_should_reconnect(request: &ApiRequest, error: &Error) -> bool {
@@ -138,6 +190,7 @@ fn make_reconnect_response() -> ApiResponse {
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
+    cluster: u64,
     /// The tables that the client requested; empty means all tables.
     tables: Vec<String>,
     row_ids_only: bool,
@@ -194,8 +247,11 @@ impl MessageSource for ChangeSource {
         }
     }
 
-    fn position(&self) -> Option<u64> {
-        Some(self.reader.position())
+    fn position(&self) -> Option<EventId> {
+        Some(EventId {
+            cluster: Some(self.cluster),
+            index: self.reader.position(),
+        })
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
@@ -220,7 +276,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
     let open = OpenStream {
         state: Arc::clone(&request.state),
         credentials: request.caller.identity.credentials().cloned(),
-        client: request.caller.client,
+        ticket: parse_ticket(request),
         checked_at: Instant::now(),
         is_event_stream,
         has_begun: false,
@@ -252,7 +308,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
 struct OpenStream<S> {
     state: Arc<ApiState>,
     credentials: Option<Credentials>,
-    client: Option<SocketAddr>,
+    ticket: Option<Ticket>,
     /// When the permission was last checked.
     checked_at: Instant,
     is_event_stream: bool,
@@ -299,12 +355,20 @@ impl<S: MessageSource> OpenStream<S> {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = self.state.service.access();
-        let admitted = access
-            .authorize(self.credentials.clone(), Permission::Query, self.client)
-            .await;
+        let admitted = match &self.ticket {
+            Some(ticket) => access.authorize_ticket(ticket, SystemTime::now()),
+            None => {
+                access
+                    .authorize(self.credentials.clone(), Permission::Query, None)
+                    .await
+            }
+        };
+        if admitted == Err(AccessDenied::InvalidTicket) {
+            return Err("the ticket has expired or was revoked; get a new one from /db/ticket");
+        }
         match admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
             true => Ok(()),
-            false => Err("this user no longer has permission to read the change feed"),
+            false => Err("this user no longer has permission to read this stream"),
         }
     }
 
@@ -322,24 +386,30 @@ impl<S: MessageSource> OpenStream<S> {
     }
 
     fn render(&self, messages: &[FeedMessage], bytes: &mut OutputBuffer) {
+        let position = self.source.position();
         for message in messages {
-            if self.is_event_stream {
-                if let Some(index) = message.resumes_after {
-                    bytes.extend_from_slice(format!("id: {index}\n").as_bytes());
-                }
-                bytes.extend_from_slice(b"data: ");
-            }
-            bytes.extend_from_slice(&message.json);
+            let id = position
+                .zip(message.resumes_after)
+                .map(|(id, index)| EventId { index, ..id });
+            let (head, json) = match (id, self.is_event_stream) {
+                (Some(id), true) => (format!("id: {id}\ndata: "), &message.json[..]),
+                // A change feed message is a non-empty JSON object. Insert the ID as its first field.
+                (Some(id), false) => (format!("{{\"id\":\"{id}\","), &message.json[1..]),
+                (None, true) => ("data: ".to_owned(), &message.json[..]),
+                (None, false) => (String::new(), &message.json[..]),
+            };
+            bytes.extend_from_slice(head.as_bytes());
+            bytes.extend_from_slice(json);
             bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
     }
 
-    /// Returns a heartbeat, which carries no message but includes the log index from which the client can resume, if
+    /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
     /// there is one.
     fn render_heartbeat(&self) -> Vec<u8> {
         match (self.source.position(), self.is_event_stream) {
-            (Some(index), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {index}\n\n").into_bytes(),
-            (Some(index), false) => format!("{{\"through\":{index}}}\n").into_bytes(),
+            (Some(id), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
+            (Some(id), false) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
             (None, true) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
             (None, false) => b"\n".to_vec(),
         }

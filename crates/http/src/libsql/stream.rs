@@ -358,7 +358,9 @@ impl<'r> HranaStream<'r> {
         };
         let served = self.session.run(kind, sql, RowEncoder::default).await;
         match served.map(|served| served.response) {
-            Ok(SqlResponse::Reply(reply)) => add_reply(&reply, &kinds, results),
+            Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
+                add_reply(&reply, &kinds, results)
+            }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
         }
@@ -444,8 +446,8 @@ fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<us
                 let is_rollback = *kind(offset + 1)? == StatementKind::Control(Control::Rollback);
                 return (rolls_back && is_rollback).then_some(offset + 2);
             }
-            StatementKind::Query => offset += 1,
-            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Get(_) | StatementKind::Timeout(_) => {
+            StatementKind::Query | StatementKind::Get(_) => offset += 1,
+            StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) => {
                 return None;
             }
             // Only a read-only transaction makes SQLite reject a write.

@@ -48,6 +48,12 @@ pub struct SessionState {
     /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
     #[prost(uint64, tag = "7")]
     pub(super) db_timeout_ms: u64,
+    /// Whether the open transaction has a TEMP table.
+    #[prost(bool, tag = "20")]
+    pub(super) has_temp_table: bool,
+    /// Whether a commit has dropped a TEMP table, and the client has not been told yet.
+    #[prost(bool, tag = "21")]
+    pub(super) has_lost_temp_table: bool,
     /// The number of times that statements were sent to the open transaction.
     #[prost(uint64, tag = "15")]
     pub(super) statement_number: u64,
@@ -73,8 +79,8 @@ impl SessionState {
         self.transaction = token;
         if token.is_none() {
             self.savepoints.clear();
+            (self.has_unsent_settings, self.is_aborted, self.has_temp_table) = (false, false, false);
             self.statement_number = 0;
-            (self.has_unsent_settings, self.is_aborted) = (false, false);
         }
     }
 
@@ -91,9 +97,7 @@ impl SessionState {
     /// Overrides `setting` for the rest of the session.
     pub fn set(&mut self, setting: Setting, is_on: bool) {
         if let Some(context) = &mut self.context {
-            context.overridden_settings |= setting.bit();
-            context.enabled_settings &= !setting.bit();
-            context.enabled_settings |= if is_on { setting.bit() } else { 0 };
+            context.set(setting.bit(), is_on);
         }
     }
 

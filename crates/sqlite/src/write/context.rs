@@ -53,7 +53,7 @@ impl EnabledSettings {
 /// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
 const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
-/// The virtual tables in the schema. All names and definitions are lowercase.
+/// The virtual tables in the schema. All names and definitions are lowercase, except in `shadow_candidates`.
 #[derive(Default)]
 pub(super) struct VirtualTables {
     /// `CREATE VIRTUAL TABLE` statements by table name.

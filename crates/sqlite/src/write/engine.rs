@@ -33,7 +33,7 @@ use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlag
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
-const SELECT_TABLE_NAMES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
+const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table'";
 const SELECT_DEFERRED_FOREIGN_KEY: &str =
     "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
 const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
@@ -75,10 +75,9 @@ impl<'a> Engine<'a> {
         }
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
-            if let Some(statement) = statement
-                .as_mut()
-                .filter(|_| self.context.has_flags(StatementFlags::SELECT))
-            {
+            if let Some(statement) = statement.as_mut().filter(|_| {
+                self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL)
+            }) {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
@@ -418,7 +417,7 @@ impl<'a> Engine<'a> {
                 cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         let name = String::from_utf8_lossy(name);
-                        if found.may_be_shadow_table(&name) {
+                        if found.may_be_shadow_table(&name.to_ascii_lowercase()) {
                             found.shadow_candidates.insert(name.into_owned());
                         }
                     }

@@ -634,7 +634,12 @@ impl Applier {
                     return self.apply_write(entry, write, savepoint_policy, retry_state);
                 }
                 Some(CommandAction::Settings(settings)) => self.apply_settings(settings)?,
-                Some(CommandAction::ChangeSettings(change)) => self.apply_settings_change(change)?,
+                Some(CommandAction::ChangeSettings(change)) => {
+                    if change.resets_change_feed {
+                        self.append_reset(entry.position.index);
+                    }
+                    self.apply_settings_change(change)?
+                }
                 Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
                 // Unreachable, because a load goes through `run_load`.
                 Some(CommandAction::Load(_)) => WriteReply::default(),
@@ -774,14 +779,12 @@ impl Applier {
     fn commit(&mut self) -> Result<CommitOutcome, Error> {
         let through = self.database().writer.state().applied.map_or(0, |at| at.index);
         self.record_effect_hash();
-        // Row changes are written to the change log before the SQLite commit, but become visible to readers only after
-        // the commit.
-        self.write_changes(through);
         let open = self.database_mut();
         open.keys.write_windows(&open.writer)?;
         let before_us = open.writer.committed().clock_us;
-        match open.writer.commit()? {
+        match self.commit_with_changes(through)? {
             Ok(()) => {
+                let open = self.database_mut();
                 open.keys.on_commit();
                 let now_us = open.writer.committed().clock_us;
                 if let Some(published) = self.published.as_ref().filter(|_| now_us < before_us) {
