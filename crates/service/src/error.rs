@@ -97,6 +97,8 @@ pub enum FailureKind {
     WriteDiscarded = 21,
     /// The write ran out of memory or disk space on the leader, and had no effect.
     WriteTooExpensive = 22,
+    /// The write exceeded the leader's memory limit for one write, and had no effect.
+    WriteExceedsMemoryLimit = 23,
 }
 
 impl Error {
@@ -128,6 +130,7 @@ impl Error {
             | FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded
             | FailureKind::WriteTooExpensive
+            | FailureKind::WriteExceedsMemoryLimit
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
@@ -142,7 +145,7 @@ impl Error {
     pub(crate) fn is_discarded_write(&self) -> bool {
         matches!(
             self.kind(),
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive
+            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive | FailureKind::WriteExceedsMemoryLimit
         )
     }
 
@@ -206,6 +209,7 @@ impl From<store::Error> for Error {
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
             E::WriteTimeout => FailureKind::WriteTimeout,
+            E::WriteExceedsMemoryLimit(_) => FailureKind::WriteExceedsMemoryLimit,
             E::WriteTooExpensive(_) => FailureKind::WriteTooExpensive,
             error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {

@@ -59,8 +59,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
 const RESOURCE_RETRIES_MAX: u32 = 8;
 
-/// Number of retries after a request has exceeded its timeout. Each retry blocks all other writes for a whole timeout.
-const TIMEOUT_RETRIES_MAX: u32 = 1;
+/// Number of retries after a request has exceeded its timeout or the memory limit for one write. The request itself is
+/// almost always the cause, and each retry delays all other writes.
+const LIMIT_RETRIES_MAX: u32 = 1;
 
 /// A node's write queue.
 pub struct WriteQueue {
@@ -363,7 +364,7 @@ async fn retry_while_discarded(
     mut attempt: Result<QueueResult, Discarded>,
     identity: &CallerIdentity,
 ) -> QueueResult {
-    let (mut resource_retries, mut timeout_retries) = (0, 0);
+    let (mut resource_retries, mut limit_retries) = (0, 0);
     loop {
         let Discarded { error, statements } = match attempt {
             Ok(result) => return result,
@@ -371,7 +372,7 @@ async fn retry_while_discarded(
         };
         let retries = match error.kind() {
             FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
-            FailureKind::WriteTimeout if timeout_retries < TIMEOUT_RETRIES_MAX => &mut timeout_retries,
+            FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => &mut limit_retries,
             // The request was canceled, is too large, has already crashed two processes, or has no retries left.
             _ => return to_failure(&error, NOT_APPENDED),
         };

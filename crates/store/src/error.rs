@@ -97,7 +97,10 @@ pub enum Error {
     /// The write was canceled before it was proposed.
     #[error("write canceled; it had no effect")]
     WriteCanceled,
-    /// The write ran out of memory or disk space on the leader and was discarded.
+    /// The write exceeded the leader's memory limit for one write, and was discarded.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
+    WriteExceedsMemoryLimit(String),
+    /// The leader's machine ran out of memory or disk space, possibly only for a moment, and discarded the write.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
     WriteTooExpensive(String),
     /// The leader does not execute the write, because the same write has recently crashed two processes.
@@ -159,7 +162,7 @@ impl Error {
     pub fn is_discarded_write(&self) -> bool {
         matches!(
             self,
-            Self::WriteTimeout | Self::WriteCanceled | Self::WriteTooExpensive(_) | Self::WriteCrashes
+            Self::WriteTimeout | Self::WriteCanceled | Self::WriteExceedsMemoryLimit(_) | Self::WriteTooExpensive(_) | Self::WriteCrashes
         )
     }
 
@@ -192,6 +195,7 @@ impl Error {
             | Self::TooLarge { .. }
             | Self::WriteTimeout
             | Self::WriteCanceled
+            | Self::WriteExceedsMemoryLimit(_)
             | Self::WriteTooExpensive(_)
             | Self::WriteCrashes
             | Self::TransactionConflict

@@ -166,7 +166,7 @@ impl From<Error> for HranaError {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::NotAppended => "SQLITE_BUSY",
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive => {
+            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive | FailureKind::WriteExceedsMemoryLimit => {
                 "SQLITE_INTERRUPT"
             }
             FailureKind::DiskFull => "SQLITE_FULL",

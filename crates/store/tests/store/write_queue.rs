@@ -217,7 +217,7 @@ async fn write_exceeding_leader_memory_is_discarded() {
     let search = prepare_large_search(&leader).await;
     let before = leader.applied();
     let result = execute(&leader, &[search]).await;
-    assert!(matches!(result, Err(Error::WriteTooExpensive(_))), "{result:?}");
+    assert!(matches!(result, Err(Error::WriteExceedsMemoryLimit(_))), "{result:?}");
     assert_eq!(
         execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index,
         before + 1

@@ -247,6 +247,7 @@ fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error>
         Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }
+        Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => Error::WriteExceedsMemoryLimit(limit.to_string()),
         Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteTooExpensive(error_chain(&exhausted)),
         Error::Sqlite(fatal) => return Err(fatal),
         error => error,
