@@ -155,6 +155,9 @@ pub(crate) struct HealthReport {
     pub entry_memory_max: i64,
     /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
     pub apply_time_max_ms: u64,
+    /// `apply_time_max_ms` covers only the entries after this index. The earlier entries were applied by a previous
+    /// process, or were part of a received database.
+    pub opened_at_index: u64,
     /// The requests that have recently crashed a leader, as far as the node knows.
     pub request_crashes: Vec<RequestCrash>,
 }
@@ -201,6 +204,7 @@ impl ReplicaHealth {
             wants_changes: false,
             entry_memory_max: i64::MAX,
             apply_time_max_ms: 0,
+            opened_at_index: 0,
             request_crashes: Vec::new(),
         }
     }

@@ -415,7 +415,7 @@ impl Applier {
     fn open_database(&mut self, path: &Path, checkpoints: Checkpoints) -> Result<(), Error> {
         let opened = OpenDatabase::new(path, &self.options, checkpoints);
         self.open = Some(opened.map_err(Error::into_fatal)?);
-        self.publish_state();
+        self.publish_opened_database();
         Ok(())
     }
 

@@ -174,6 +174,8 @@ pub(crate) struct PublishedState {
     pub interrupt: Arc<Mutex<Interrupt>>,
     /// The longest time that this process has spent on one batch of entries, in milliseconds.
     pub apply_time_max_ms: Arc<AtomicU64>,
+    /// The applied index when the current database was opened. This process has executed every later entry itself.
+    pub opened_at_index: Arc<AtomicU64>,
     /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
     /// exactly those entries.
     pub mispredicted_batches: Arc<AtomicU64>,
@@ -294,13 +296,21 @@ impl Applier {
     /// Registers the shared state that the applier updates after each commit.
     pub(crate) fn set_published_state(&mut self, published: PublishedState) {
         self.published = Some(published);
+        self.publish_opened_database();
+    }
+
+    fn publish_opened_database(&self) {
         self.publish_state();
+        if let Some(published) = &self.published {
+            *published.interrupt.lock() = self.interrupt_handle();
+            let index = self.applied().position.map_or(0, |at| at.index);
+            published.opened_at_index.store(index, Ordering::Relaxed);
+        }
     }
 
     fn publish_state(&self) {
         if let Some(published) = &self.published {
             *published.applying.lock() = None;
-            *published.interrupt.lock() = self.interrupt_handle();
             *published.known_keys.lock() = self.known_keys();
             let enforces = self.database().writer.enforces_foreign_keys();
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);

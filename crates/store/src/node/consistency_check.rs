@@ -358,9 +358,10 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
         return;
     };
     let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    // A voter that has restarted or resynced since the entry does not know how long the entry took.
     let slowest_peer = voters
         .filter_map(|member| reports.get(&member.peer.id))
-        .filter(|report| report.applied >= index && report.quarantine.is_none())
+        .filter(|report| report.opened_at_index < index && index <= report.applied && report.quarantine.is_none())
         .map(|report| Duration::from_millis(report.apply_time_max_ms))
         .max();
     let time_max = slowest_peer.map(|time| (time * SLOW_APPLY_FACTOR).max(inner.config.slow_apply_time_min));

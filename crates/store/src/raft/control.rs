@@ -297,6 +297,7 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
                 wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
                 entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
                 apply_time_max_ms: progress.apply_status.apply_time_max_ms.load(Ordering::Relaxed),
+                opened_at_index: progress.apply_status.opened_at_index.load(Ordering::Relaxed),
                 request_crashes: progress.crash_guard.request_crashes(),
                 ..progress.health.report()
             };
@@ -477,6 +478,7 @@ impl From<StateHashesResponse> for HealthReport {
             wants_changes: response.wants_changes,
             entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
             apply_time_max_ms: response.apply_time_max_ms,
+            opened_at_index: response.opened_at_index,
             request_crashes: response.request_crashes,
         }
     }
@@ -513,6 +515,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         wants_changes: report.wants_changes,
         entry_memory_max: Some(report.entry_memory_max),
         apply_time_max_ms: report.apply_time_max_ms,
+        opened_at_index: report.opened_at_index,
         request_crashes: report.request_crashes,
     }
 }

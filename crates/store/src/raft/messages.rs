@@ -242,6 +242,9 @@ pub(crate) struct StateHashesResponse {
     /// See [`HealthReport::apply_time_max_ms`].
     #[prost(uint64, tag = "23")]
     pub apply_time_max_ms: u64,
+    /// See [`HealthReport::opened_at_index`].
+    #[prost(uint64, tag = "24")]
+    pub opened_at_index: u64,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

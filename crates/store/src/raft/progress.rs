@@ -95,6 +95,7 @@ impl NodeProgress {
                 applying: Arc::default(),
                 interrupt: Arc::default(),
                 apply_time_max_ms: Arc::default(),
+                opened_at_index: Arc::default(),
                 mispredicted_batches: Arc::default(),
             },
             apply_wait: ApplyWait::default(),
