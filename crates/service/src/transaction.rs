@@ -750,6 +750,7 @@ impl Service {
             .map(|description| reply.description = description),
             None => {
                 transaction.set_execution_timeout(request.execution_timeout());
+                transaction.set_client(caller.client);
                 let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
                 let results = running.await.map_err(Error::from);
                 results.map(|results| reply.results = results)

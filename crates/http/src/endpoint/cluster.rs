@@ -489,7 +489,11 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     let reads = request.service().reads().queries.all().into_iter();
     let reads = reads.map(|read| (read.id, "read", read.sql(), read.started_at.elapsed(), read.client));
     let writes = request.service().active_writes().into_iter().map(|write| {
-        let kind = if write.is_running { "write" } else { "waiting_write" };
+        let kind = match (write.is_read_only, write.is_running) {
+            (true, _) => "read",
+            (false, true) => "write",
+            (false, false) => "waiting_write",
+        };
         (write.id, kind, write.sql, write.age, write.client)
     });
     let mut queries: Vec<_> = reads.chain(writes).collect();

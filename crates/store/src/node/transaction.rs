@@ -18,6 +18,7 @@
 mod dry_run;
 
 use std::mem;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -38,7 +39,7 @@ use crate::database::run_low_priority;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard};
-use crate::node::write_queue::{Completion, WriteOptions};
+use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::COMMAND_BYTES_MAX;
 
@@ -92,6 +93,7 @@ pub struct InteractiveTransaction {
     foreign_keys: Option<bool>,
     /// The client's limit on the execution time of each request. `None` selects the default.
     execution_timeout: Option<Duration>,
+    client: Option<SocketAddr>,
     lock_guard: Option<WriteLockGuard>,
     phase: Phase,
 }
@@ -150,6 +152,7 @@ impl Node {
                 counters,
                 foreign_keys: None,
                 execution_timeout: None,
+                client: None,
                 lock_guard: None,
                 phase: Phase::NotStarted,
             };
@@ -268,6 +271,11 @@ impl InteractiveTransaction {
         self.execution_timeout = timeout;
     }
 
+    /// Sets the address under which [`Node::active_writes`] lists later calls to [`Self::run`].
+    pub fn set_client(&mut self, client: Option<SocketAddr>) {
+        self.client = client;
+    }
+
     /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
     /// `timeout` limits the time spent waiting, e.g. for the write lock. Exceeding the execution timeout, or dropping
@@ -294,13 +302,14 @@ impl InteractiveTransaction {
                 self.acquire_write_lock(deadline).await?;
                 _running = self.begin_request();
             }
-            let executed = if self.mode == TransactionMode::Read {
-                self.run_all(statements, kind, deadline).await
-            } else {
-                let (write, node) = (self.node.make_active_write(statements.iter()), self.node.clone());
-                let listed = node.list_write(write, self.run_all(statements, kind, deadline)).await;
-                listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)))
+            let node = self.node.clone();
+            let write = ActiveWrite {
+                client: self.client,
+                is_read_only: self.mode == TransactionMode::Read,
+                ..node.make_active_write(statements.iter())
             };
+            let listed = node.list_write(write, self.run_all(statements, kind, deadline)).await;
+            let executed = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)));
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;
             }

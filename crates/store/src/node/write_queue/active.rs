@@ -25,12 +25,14 @@ pub struct ActiveWrite {
     pub id: u64,
     /// The SQL of all statements, joined with semicolons and truncated to 4 KiB.
     pub sql: String,
-    /// The client's address; `None` for a forwarded or internal write, or for a statement of a transaction.
+    /// The client's address; `None` for a forwarded or internal write.
     pub client: Option<SocketAddr>,
     /// How long the write has been listed.
     pub age: Duration,
     /// False while the write is waiting for other writes.
     pub is_running: bool,
+    /// True for a statement of a read-only transaction, which is listed here because it also runs in a fork.
+    pub is_read_only: bool,
 }
 
 /// A listed write that is not in the queue.
@@ -66,6 +68,7 @@ impl Node {
                 client: request.options.client,
                 age: request.submitted_at.elapsed(),
                 is_running: request.phase == Phase::Running,
+                is_read_only: false,
             })
         };
         let unqueued = state.unqueued.values().map(|unqueued| ActiveWrite {
@@ -99,6 +102,7 @@ impl Node {
             client: None,
             age: Duration::ZERO,
             is_running: true,
+            is_read_only: false,
         }
     }
 
