@@ -54,9 +54,10 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
-        FailureKind::WriteTimeout | FailureKind::WriteTooExpensive | FailureKind::WriteExceedsMemoryLimit | FailureKind::WriteDiscarded => {
-            Some(WRITE_DISCARDED_CODE)
-        }
+        FailureKind::WriteTimeout
+        | FailureKind::WriteTooExpensive
+        | FailureKind::WriteExceedsMemoryLimit
+        | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };

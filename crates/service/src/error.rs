@@ -145,7 +145,10 @@ impl Error {
     pub(crate) fn is_discarded_write(&self) -> bool {
         matches!(
             self.kind(),
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive | FailureKind::WriteExceedsMemoryLimit
+            FailureKind::WriteTimeout
+                | FailureKind::WriteDiscarded
+                | FailureKind::WriteTooExpensive
+                | FailureKind::WriteExceedsMemoryLimit
         )
     }
 

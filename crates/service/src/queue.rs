@@ -372,7 +372,9 @@ async fn retry_while_discarded(
         };
         let retries = match error.kind() {
             FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
-            FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => &mut limit_retries,
+            FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => {
+                &mut limit_retries
+            }
             // The request was canceled, is too large, has already crashed two processes, or has no retries left.
             _ => return to_failure(&error, NOT_APPENDED),
         };

@@ -162,7 +162,11 @@ impl Error {
     pub fn is_discarded_write(&self) -> bool {
         matches!(
             self,
-            Self::WriteTimeout | Self::WriteCanceled | Self::WriteExceedsMemoryLimit(_) | Self::WriteTooExpensive(_) | Self::WriteCrashes
+            Self::WriteTimeout
+                | Self::WriteCanceled
+                | Self::WriteExceedsMemoryLimit(_)
+                | Self::WriteTooExpensive(_)
+                | Self::WriteCrashes
         )
     }
 

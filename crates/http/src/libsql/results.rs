@@ -166,9 +166,10 @@ impl From<Error> for HranaError {
             | FailureKind::NotReady
             | FailureKind::Busy
             | FailureKind::NotAppended => "SQLITE_BUSY",
-            FailureKind::WriteTimeout | FailureKind::WriteDiscarded | FailureKind::WriteTooExpensive | FailureKind::WriteExceedsMemoryLimit => {
-                "SQLITE_INTERRUPT"
-            }
+            FailureKind::WriteTimeout
+            | FailureKind::WriteDiscarded
+            | FailureKind::WriteTooExpensive
+            | FailureKind::WriteExceedsMemoryLimit => "SQLITE_INTERRUPT",
             FailureKind::DiskFull => "SQLITE_FULL",
             FailureKind::TooLarge => "SQLITE_TOOBIG",
             FailureKind::Unauthorized => "SQLITE_AUTH",
