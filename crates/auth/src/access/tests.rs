@@ -240,7 +240,7 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
             {{"username":"ada","token_hash":"{token_hash}","perms":["query"],"tables":["pet"]}}]"#
     );
     let fixture = Fixture::new(&text);
-    let [issuer, peer, stranger] =
+    let [issuer, peer, other_cluster] =
         [1, 1, 2].map(|key| fixture.load_access_control().with_ticket_key(move || Some([key; 32])));
     let (now, ttl) = (std::time::SystemTime::now(), Duration::from_secs(60));
     let mut tickets = Vec::new();
@@ -257,7 +257,7 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
         assert!(holder.has_permission(Query) && !holder.has_permission(Execute));
         for denied in [
             peer.authorize_ticket(&ticket, now + ttl),
-            stranger.authorize_ticket(&ticket, now),
+            other_cluster.authorize_ticket(&ticket, now),
             peer.authorize_ticket(&present(&text, "q=2"), now),
             peer.authorize_ticket(&present(&format!("9{text}"), "q=1"), now),
             peer.authorize_ticket(&present(&text[..text.len() - 2], "q=1"), now),
@@ -277,4 +277,19 @@ async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
         denials,
         [AccessDenied::InvalidTicket, AccessDenied::MissingPermission(Query)]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn user_keeps_other_permissions_when_queries_are_public() {
+    let users = r#"[{"username":"ada","password":"s3cret","perms":["execute"]},{"username":"*","perms":["query"]}]"#;
+    let access = Fixture::new(users).load_access_control();
+    for (credentials, can_write) in [
+        (ada_credentials("s3cret"), true),
+        (ada_credentials("wrong"), false),
+        (Some(Credentials::token("unknown")), false),
+        (None, false),
+    ] {
+        let identity = access.authorize(credentials, Query, CLIENT_ADDRESS).await.unwrap();
+        assert_eq!(identity.has_permission(Execute), can_write);
+    }
 }
