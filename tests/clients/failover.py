@@ -103,7 +103,11 @@ class Proxy:
         if first.ca:
             args += ["-s", "https", "-c", first.ca, "-u", ":".join(USER)]
         self.process = subprocess.Popen(args, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
-        check(any("listening on" in line for line in self.process.stderr), "the proxy did not start")
+        log = ""
+        while "listening on" not in log or not re.search("known nodes: .*,.*,", log):
+            line = self.process.stderr.readline()
+            check(line, f"the proxy did not start: {log}")
+            log += line
         threading.Thread(target=self.process.stderr.read, daemon=True).start()
 
     def __enter__(self):

@@ -173,29 +173,31 @@ impl NodePool {
 
     /// Checks the health of the nodes and refreshes the membership in a loop. Reports changes to `log`.
     pub async fn monitor(&self, log: impl Fn(&str)) -> Infallible {
-        let mut last_discovery: Option<Instant> = None;
-        let mut last_summary = String::new();
-        let mut had_index = true;
+        let mut next_discovery = Instant::now();
+        let (mut last_report, mut last_status) = (Vec::new(), String::new());
         loop {
             self.check_all_nodes().await;
-            let is_discovery_due = last_discovery.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL);
-            if is_discovery_due && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await {
-                let scheme = format!("{}://", self.settings.endpoints.scheme.name());
-                let urls = members.iter().map(|member| &member.api_addr);
-                for url in urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme)) {
-                    log(&format!("ignoring {url} because only {scheme} URLs are used"));
+            if Instant::now() >= next_discovery
+                && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await
+            {
+                // An unreachable voter is listed without a URL. If it has never been seen, try again in the next round.
+                let is_known = |member: &Member| self.nodes.borrow().voter_hosts.contains_key(&member.id);
+                if members
+                    .iter()
+                    .all(|member| !member.voter || member.reachable || is_known(member))
+                {
+                    next_discovery = Instant::now() + DISCOVERY_INTERVAL;
                 }
-                last_discovery = Some(Instant::now());
-                let has_index = self.recent_log_index().is_some();
-                if had_index && !has_index {
-                    log(NO_LOG_INDEX_WARNING);
+                let report = self.discovery_report(&members);
+                if last_report != report {
+                    report.iter().for_each(|line| log(line));
+                    last_report = report;
                 }
-                had_index = has_index;
             }
-            let summary = self.status_message();
-            if last_summary != summary {
-                log(&summary);
-                last_summary = summary;
+            let status = self.status_message();
+            if last_status != status {
+                log(&status);
+                last_status = status;
             }
             self.nodes
                 .send_if_modified(|nodes| !std::mem::replace(&mut nodes.is_initialized, true));
@@ -203,12 +205,25 @@ impl NodePool {
         }
     }
 
+    /// Returns the log messages for a successful discovery of `members`.
+    fn discovery_report(&self, members: &[Member]) -> Vec<String> {
+        let scheme = format!("{}://", self.settings.endpoints.scheme.name());
+        let urls = members.iter().map(|member| &member.api_addr);
+        let ignored = urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme));
+        let ignored = ignored.map(|url| format!("ignoring {url} because only {scheme} URLs are used"));
+        let outcome = match self.recent_log_index() {
+            Some(_) => format!("known nodes: {}", self.hosts().join(", ")),
+            None => NO_LOG_INDEX_WARNING.to_owned(),
+        };
+        ignored.chain([outcome]).collect()
+    }
+
     /// Returns a log message that identifies the current node, or reports that no node is ready.
     fn status_message(&self) -> String {
-        let (hosts, nodes) = (self.hosts().join(", "), self.nodes.borrow());
+        let nodes = self.nodes.borrow();
         match nodes.all[nodes.current].health {
             Health::Ready => format!("forwarding requests to {}", nodes.current_host()),
-            _ => format!("no node is ready, so requests will wait; nodes checked: {hosts}"),
+            _ => "no node is ready, so requests will wait".to_owned(),
         }
     }
 

@@ -68,7 +68,9 @@ impl EventSplitter {
                 false => line.strip_prefix(b"id: "),
             };
             if let Some(id) = id.and_then(|id| HeaderValue::from_bytes(id).ok()) {
-                (self.last_id, self.is_past_last_id) = (Some(id), has_later_message);
+                // A heartbeat between two parts of a write repeats the previous ID.
+                let is_repeated = self.last_id.replace(id.clone()) == Some(id);
+                self.is_past_last_id = has_later_message || (is_repeated && self.is_past_last_id);
                 return;
             }
             has_data |= line.starts_with(b"data:") || line.starts_with(b"{");

@@ -20,8 +20,13 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts a proxy that listens on `listen`. The only node given on its command line is the node at `port`.
+    /// Starts a proxy that listens on `listen`, in front of the single node at `port`.
     pub fn start(port: u16, listen: &str) -> Proxy {
+        Proxy::start_for_cluster(port, listen, 1)
+    }
+
+    /// Starts a proxy that is configured with only the node at `port`, and waits until it knows `node_count` nodes.
+    pub fn start_for_cluster(port: u16, listen: &str, node_count: usize) -> Proxy {
         let child = Command::new(env!("CARGO_BIN_EXE_quorlite"))
             .args(["proxy", "-l", listen, "-H", &format!("127.0.0.1:{port}")])
             .env_remove("RQLITE_HOST")
@@ -33,14 +38,20 @@ impl Proxy {
             child,
             address: String::new(),
         };
-        let mut lines = BufReader::new(proxy.child.stderr.take().unwrap()).lines();
-        let address = lines.by_ref().map_while(Result::ok).find_map(|line| {
-            let (address, _) = line.strip_prefix("[proxy] listening on ")?.split_once(',')?;
-            Some(address.trim_start_matches("http://").to_owned())
-        });
-        proxy.address = address.unwrap();
+        let (stderr, log) = (proxy.child.stderr.take().unwrap(), Arc::new(Mutex::new(Vec::new())));
+        let shared = Arc::clone(&log);
         // Keep draining stderr, so that the proxy can continue to write log lines to the pipe.
-        std::thread::spawn(move || lines.for_each(drop));
+        let lines = BufReader::new(stderr).lines().map_while(Result::ok);
+        std::thread::spawn(move || lines.for_each(|line| shared.lock().unwrap().push(line)));
+        wait_until("the proxy to listen and to discover the nodes", || {
+            let log = log.lock().unwrap();
+            let logged = |prefix: &'static str| log.iter().filter_map(move |line| line.strip_prefix(prefix));
+            if let Some((address, _)) = logged("[proxy] listening on ").find_map(|rest| rest.split_once(',')) {
+                proxy.address = address.trim_start_matches("http://").to_owned();
+            }
+            let mut known = logged("[proxy] known nodes: ");
+            !proxy.address.is_empty() && known.any(|hosts| hosts.split(',').count() >= node_count)
+        });
         proxy
     }
 }
@@ -123,7 +134,7 @@ fn wait_for_writes(numbers: &AtomicU64, description: &str) {
 #[test]
 fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     let mut nodes = Node::start_cluster();
-    let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
     let address = proxy.address.as_str();
     run_under_write_load(address, |numbers| {
         wait_for_writes(numbers, "writing");
@@ -219,6 +230,7 @@ fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
                 .find_map(|line| line.strip_prefix("x-quorlite-attempt: "))
                 .unwrap()
         });
+        // The proxy abandons an attempt only if another node is ready, so with one node the number of attempts is exact.
         assert_eq!(attempts.collect::<Vec<_>>(), ["first", "resend", "resolve", "resolve"]);
     }
     assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n2\n");
@@ -275,7 +287,7 @@ fn read_until(stream: &mut impl BufRead, text: &str) -> String {
 fn change_feeds_and_live_queries_continue_on_another_node() {
     let mut nodes = Node::start_cluster();
     nodes[0].execute("CREATE TABLE t (n)");
-    let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
     let insert = |value: &str| {
         let body = format!("[\"INSERT INTO t VALUES('{value}')\"]");
         // A follower must not redirect the client to the leader.
@@ -289,19 +301,19 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
         assert!(read_until(&mut feed, "\r\n\r\n").contains(" 200 "));
         feed
     });
-    insert("before");
+    insert("row-1");
     for stream in feeds.iter_mut().chain([&mut live]) {
-        read_until(stream, "before");
+        read_until(stream, "row-1");
     }
     drop(nodes.remove(0));
-    insert("during");
-    insert("after");
+    insert("row-2");
+    insert("row-3");
     for feed in &mut feeds {
-        let received = read_until(feed, "after");
-        let counts = ["before", "during"].map(|value| received.matches(value).count());
+        let received = read_until(feed, "row-3");
+        let counts = ["row-1", "row-2"].map(|value| received.matches(value).count());
         assert_eq!(counts, [0, 1], "{received}");
     }
-    read_until(&mut live, "after");
+    read_until(&mut live, "row-3");
 }
 
 #[test]

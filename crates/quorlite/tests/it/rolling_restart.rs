@@ -27,7 +27,7 @@ fn run_rolling_restart(port: u16, command: &str) -> (bool, String) {
 fn all_nodes_are_upgraded_under_load_and_no_write_fails() {
     let dir = tempfile::tempdir().unwrap();
     let nodes = SupervisedNode::start_cluster(dir.path());
-    let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
     let home = dir.path().display();
     let command = format!("echo 1 > {home}/releases-ahead; kill $(cat {home}/$NODE_ADDRESS)");
     run_under_write_load(&proxy.address, |_| {
