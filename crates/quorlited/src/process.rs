@@ -257,9 +257,16 @@ pub fn redacted_command_line() -> Vec<String> {
     args.map(redact_argument).collect()
 }
 
-/// Redacts the secrets in one command-line argument. Only inline JSON, such as the value of `-disco-config`, is
-/// searched for secrets. The JSON is either the whole argument or follows `-flag=`.
-fn redact_argument(arg: String) -> String {
+/// Redacts the secrets in one command-line argument: the credentials in a URL, such as the value of `-cdc-config`, and
+/// secret fields in inline JSON, such as the value of `-disco-config`. The value may follow `-flag=`.
+fn redact_argument(mut arg: String) -> String {
+    // The URL may be invalid, so do not parse it. Everything before the last `@` may be a password.
+    if let (Some(scheme_end), Some(at)) = (arg.find("://"), arg.rfind('@'))
+        && scheme_end < at
+        && !arg[..scheme_end].contains('{')
+    {
+        arg.replace_range(scheme_end + "://".len()..at, REDACTED_PLACEHOLDER);
+    }
     let (flag, json) = arg.split_at(arg.find('{').unwrap_or(arg.len()));
     if json.is_empty() {
         return arg;
@@ -285,6 +292,7 @@ fn redact_json(config: &mut Value) {
                     Value::String(text) if SECRET_JSON_KEYS.contains(&name.as_str()) && !text.starts_with('$') => {
                         REDACTED_PLACEHOLDER.clone_into(text);
                     }
+                    Value::String(text) if text.contains("://") => *text = redact_argument(std::mem::take(text)),
                     member => redact_json(member),
                 }
             }

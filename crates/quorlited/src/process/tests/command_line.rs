@@ -7,6 +7,11 @@ fn only_secrets_are_redacted() {
     for (arg, expected) in [
         ("-node-id=n1", "-node-id=n1"),
         (
+            "-cdc-config=https://ada:s3cret@sink/in",
+            "-cdc-config=https://(hidden)@sink/in",
+        ),
+        ("htp://ada:s3/c@r{et@sink", "htp://(hidden)@sink"),
+        (
             r#"-disco-config={"address":"consul:8500","token":"s3cret"}"#,
             r#"-disco-config={"address":"consul:8500","token":"(hidden)"}"#,
         ),
