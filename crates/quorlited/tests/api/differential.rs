@@ -198,7 +198,7 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
     }
     assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
     // A last write that every consumer sees makes them read any wrong messages that are still pending.
-    let last = "INSERT INTO parent(id) VALUES(1000)";
+    let last = "INSERT INTO parent(id, n) VALUES(1000, 1000)";
     cluster.nodes[0]
         .post_text("/db/execute", &json!([last]).to_string())
         .await;
