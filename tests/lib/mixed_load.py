@@ -5,8 +5,10 @@ clear error: anything else raises `Failed`, and a broken connection raises OSErr
 """
 
 import base64
+import collections
 import json
 import os
+import re
 import socket
 import struct
 import time
@@ -23,6 +25,9 @@ SCHEMA = [
 ]
 PHOTOS = 8
 
+# How often each error message was received, for the report.
+REJECTIONS = collections.Counter()
+
 
 def random_size(rng, limit):
     """Returns a size up to 1/25 of the memory limit, so that the largest values exceed what the node accepts."""
@@ -32,7 +37,15 @@ def random_size(rng, limit):
 def is_served(response):
     """Returns whether the request succeeded, and checks that a failure is one that overload explains."""
     check(response.status in (200, 409, 413, 503), f"unexpected status {response.status}: {response.body[:200]!r}")
-    return response.status == 200 and b'"error"' not in response.body[:300] + response.body[-500:]
+    text = response.body[:300] + response.body[300:][-500:]
+    return response.status == 200 and b'"error"' not in text or record_rejection(text)
+
+
+def record_rejection(text):
+    """Counts the error message at the end of `text`, without its numbers, and returns False."""
+    message = text.rpartition(b"\r\n\r\n")[2].rpartition(b'"error":')[2][:110].decode(errors="replace").strip()
+    REJECTIONS[re.sub(r"\d+", "N", message)] += 1
+    return False
 
 
 def format_request(path, body):
@@ -85,7 +98,7 @@ def subscription(node, rng, limit):
         stream.sendall(format_request(b"/db/subscribe?timeout=5s", [[sql, "s" * (random_size(rng, limit) // 8)]]))
         start = stream.recv(4096)
         time.sleep(rng.uniform(0, 3))
-    return b"chunked" in start
+    return b"chunked" in start or record_rejection(start)
 
 
 def websocket(node, rng, limit):

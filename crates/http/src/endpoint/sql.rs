@@ -396,14 +396,14 @@ const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 /// `wait`.
 async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.queued_executions);
-    if !request.params.has_flag("noleader") && request.service().leader().is_none() {
-        request.increment_counter(|requests| &requests.leader_not_found);
-        return response::retry_later(Error::from(FailureKind::NoLeader));
-    }
     let body = match request.read_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };
+    if !request.params.has_flag("noleader") && request.service().leader().is_none() {
+        request.increment_counter(|requests| &requests.leader_not_found);
+        return response::retry_later(Error::from(FailureKind::NoLeader));
+    }
     let too_long = || {
         let text = format!("queued write exceeds the limit of {BODY_BYTES_MAX} bytes; split it into several requests");
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
