@@ -21,7 +21,6 @@ mod encryption;
 mod google;
 mod restore;
 mod storage;
-pub mod testing;
 mod uploader;
 
 use std::io;
@@ -128,6 +127,12 @@ impl Error {
             Self::File { source, .. } => source.kind() == io::ErrorKind::NotFound,
             _ => false,
         }
+    }
+}
+
+impl From<store::Error> for Error {
+    fn from(error: store::Error) -> Self {
+        Self::Invalid(common::error_chain(&error))
     }
 }
 

@@ -39,6 +39,7 @@ use tracing::{info, warn};
 use crate::Error;
 use crate::archive::{Recovery, SCRATCH_PREFIX, format_utc};
 use crate::config::AutoRestore;
+use crate::storage::{Download, run_blocking};
 use crate::uploader::BACKUPS_DISABLED_MESSAGE;
 
 #[cfg(test)]
@@ -50,7 +51,7 @@ const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 0x08];
 const SQLITE_HEADER_PREFIX_BYTES: u64 = 32;
 
 /// Capacity, in chunks, of the channel between the download and the decompression thread.
-pub(crate) const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
+const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 
 /// Maximum number of bytes of the backup that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
@@ -266,17 +267,13 @@ async fn is_pristine(node: &Node) -> bool {
     node.fetch_revision().await.is_ok_and(|revision| revision.is_pristine)
 }
 
-fn store_error(error: store::Error) -> Error {
-    Error::Invalid(error.to_string())
-}
-
 fn read_error(error: io::Error) -> AttemptError {
     AttemptError::Permanent(Error::file(READ_OPERATION)(error))
 }
 
 impl From<store::Error> for AttemptError {
     fn from(error: store::Error) -> Self {
-        Self::Transient(store_error(error))
+        Self::Transient(error.into())
     }
 }
 
@@ -306,23 +303,35 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, servic
 
 /// Downloads a backup. Returns the decompressed file and the number of bytes received.
 async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usize), Error> {
-    let mut chunks = config.source.get(config.source.name()).await?;
-    let (tx, rx) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
+    let chunks = config.source.get(config.source.name()).await?;
     let what = format!("decompress a backup in {}", dir.display());
-    let file = tempfile::tempfile_in(dir).map_err(Error::file(what.clone()))?;
-    let decompressed = tokio::task::spawn_blocking(move || decompress_into_file(DownloadReader::new(rx), file));
+    let file = tempfile::tempfile_in(dir).map_err(Error::file(&what))?;
+    let decompress = move |reader| decompress_into_file(reader, file);
+    let (file, received) = read_blocking(chunks, &format!("read {}", config.source.describe()), decompress).await?;
+    Ok((file.map_err(Error::file(what))?, received))
+}
+
+/// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns its result and the number of bytes
+/// received. `what` names the download in an error.
+pub(crate) async fn read_blocking<T: Send + 'static>(
+    mut download: Download,
+    what: &str,
+    consume: impl FnOnce(DownloadReader) -> T + Send + 'static,
+) -> Result<(T, usize), Error> {
+    let ((tx, chunks), chunk) = (mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX), Bytes::new());
+    let consumer = tokio::task::spawn_blocking(move || consume(DownloadReader { chunks, chunk }));
     let mut received = 0;
-    while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(Error::bucket(format!("read {}", config.source.describe())))?;
+    while let Some(chunk) = download.next().await {
+        let chunk = chunk.map_err(Error::bucket(what.to_owned()))?;
         received += chunk.len();
         if tx.send(chunk).await.is_err() {
-            // Decompression failed. Its task returns the error below.
+            // `consume` has stopped reading, normally because it failed. Its result is returned below.
             break;
         }
     }
     drop(tx);
-    let decompressed = decompressed.await.map_err(io::Error::other).flatten();
-    Ok((decompressed.map_err(Error::file(what))?, received))
+    let result = consumer.await.map_err(io::Error::other).map_err(Error::file(what))?;
+    Ok((result, received))
 }
 
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
@@ -341,12 +350,8 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
         .build(RecoveryTarget::End, scratch.path(), extensions, &mut ignore)
         .await?;
     let revision = replay.revision();
-    let saved = tokio::task::spawn_blocking(move || replay.save_database(&mut file).map(|bytes| (file, bytes)));
-    let (file, bytes) = saved
-        .await
-        .map_err(io::Error::other)
-        .map_err(Error::file(what))?
-        .map_err(store_error)?;
+    let saved = run_blocking(move || Ok(replay.save_database(&mut file).map(|bytes| (file, bytes))));
+    let (file, bytes) = saved.await.map_err(Error::file(what))??;
     info!(
         index = revision.index,
         time = format_utc(revision.clock_us),
@@ -373,15 +378,6 @@ fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Resul
 pub(crate) struct DownloadReader {
     chunks: mpsc::Receiver<Bytes>,
     chunk: Bytes,
-}
-
-impl DownloadReader {
-    pub fn new(chunks: mpsc::Receiver<Bytes>) -> Self {
-        Self {
-            chunks,
-            chunk: Bytes::new(),
-        }
-    }
 }
 
 impl Read for DownloadReader {
@@ -418,13 +414,12 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
     let (load_id, mut offset) = (node.generate_load_id(), 0);
     file.rewind().map_err(read_error)?;
     loop {
-        let chunk = tokio::task::spawn_blocking(move || {
+        let chunk = run_blocking(move || {
             let mut bytes = Vec::new();
             let read = (&file).take(LOAD_CHUNK_BYTES).read_to_end(&mut bytes);
             read.map(|_| (bytes, file))
         });
-        let chunk = chunk.await.map_err(io::Error::other).flatten();
-        let (bytes, read) = chunk.map_err(read_error)?;
+        let (bytes, read) = chunk.await.map_err(read_error)?;
         file = read;
         if bytes.is_empty() {
             break;

@@ -15,12 +15,12 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
 use common::config_file::{ConfigObject, ConfigResult};
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::buffered::BufWriter;
@@ -103,6 +103,24 @@ pub(crate) struct ObjectUpload<'p> {
     pub bytes: u64,
     /// A progress callback, which is called with the number of bytes sent so far.
     pub progress: &'p (dyn Fn(u64) + Send + Sync),
+}
+
+impl ObjectUpload<'static> {
+    /// Creates an upload of about `bytes` bytes, without metadata or progress reports.
+    pub fn from_stream(body: BodyStream, bytes: u64) -> Self {
+        Self {
+            metadata: None,
+            body,
+            bytes,
+            progress: &|_| {},
+        }
+    }
+
+    /// Like [`Self::from_stream`], for an object that is in memory.
+    pub fn from_bytes(content: Bytes) -> Self {
+        let bytes = content.len() as u64;
+        Self::from_stream(Box::pin(stream::iter([Ok(content)])), bytes)
+    }
 }
 
 impl Destination {
@@ -236,13 +254,9 @@ impl Destination {
         let chunks = self.download_raw(name).await?;
         let what = format!("read {}", self.describe_object(name));
         let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
-        let upload = ObjectUpload {
-            metadata: None,
-            body: Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error))),
-            bytes,
-            progress: &|_| (),
-        };
-        self.put_stored_bytes(copy_name, upload).await
+        let body = Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error)));
+        self.put_without_encrypting(copy_name, ObjectUpload::from_stream(body, bytes))
+            .await
     }
 
     /// Uploads an object, encrypted if a key is configured, and returns its stored size. An existing object of that
@@ -251,11 +265,6 @@ impl Destination {
         if let Some(key) = self.keys.first() {
             upload.body = key.encrypt(upload.body);
         }
-        self.put_stored_bytes(name, upload).await
-    }
-
-    /// Uploads bytes that are already in their stored form, without encrypting them again.
-    async fn put_stored_bytes(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
         self.put_without_encrypting(name, upload).await
     }
 
@@ -290,17 +299,11 @@ impl Destination {
             // `Directory::new` has already checked that the directory is writable.
             return Ok(format!("backups can be written to {location}"));
         }
-        let since_epoch = SystemTime::now()
-            .duration_since(SystemTime::UNIX_EPOCH)
-            .unwrap_or_default();
-        let name = format!("{}.check-{}", self.name, since_epoch.as_nanos());
+        let name = format!("{}.check-{}", self.name, Utc::now().timestamp_micros());
         let written = Bytes::from(name.clone());
-        self.put_small_object(&name, written.clone()).await?;
-        let mut chunks = self.download_raw(&name).await?;
-        let mut read = Vec::new();
-        while let Some(chunk) = chunks.next().await {
-            read.extend_from_slice(&chunk.map_err(Error::bucket(format!("read {location}")))?);
-        }
+        self.put_without_encrypting(&name, ObjectUpload::from_bytes(written.clone()))
+            .await?;
+        let read = read_to_end(self.download_raw(&name).await?, &format!("read {location}")).await?;
         self.remove(&name).await?;
         match read == written {
             true => Ok(format!("backups can be written to {location}, read and removed")),
@@ -308,17 +311,6 @@ impl Destination {
                 "test object read from {location} does not match what was written"
             ))),
         }
-    }
-
-    /// Uploads a small object without encrypting it.
-    async fn put_small_object(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        let upload = ObjectUpload {
-            metadata: None,
-            bytes: bytes.len() as u64,
-            body: Box::pin(stream::iter([Ok(bytes)])),
-            progress: &|_| {},
-        };
-        self.put_without_encrypting(name, upload).await.map(drop)
     }
 }
 
@@ -341,6 +333,15 @@ pub(crate) const REVISION_METADATA_KEY: &str = "quorlite-revision";
 
 /// A stream of an object's bytes.
 pub(crate) type Download = Pin<Box<dyn Stream<Item = Result<Bytes, StorageError>> + Send>>;
+
+/// Reads a whole download into memory. `what` names the operation in an error.
+pub(crate) async fn read_to_end(mut chunks: Download, what: &str) -> Result<Vec<u8>, Error> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.next().await {
+        bytes.extend_from_slice(&chunk.map_err(Error::bucket(what.to_owned()))?);
+    }
+    Ok(bytes)
+}
 
 /// Creates a bucket client from a configuration. Also returns the backup's object path and a description of the bucket.
 #[expect(
@@ -542,12 +543,8 @@ impl ObjectBucket {
                 .current()
                 .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?),
         };
-        let mut paths = Vec::new();
-        let mut listed = listed.take(LIST_PAGE_SIZE);
-        while let Some(object) = listed.next().await {
-            paths.push(ListedObject::from(&object?));
-        }
-        Ok(paths)
+        let page = listed.take(LIST_PAGE_SIZE).map_ok(|object| ListedObject::from(&object));
+        Ok(page.try_collect().await?)
     }
 
     pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
@@ -782,7 +779,9 @@ impl Directory {
         while let Some(chunk) = body.next().await {
             let chunk = chunk.map_err(|error| Error::Copy(error.0))?;
             sent += chunk.len() as u64;
-            file = write_chunk(file, chunk).await.map_err(Error::file(what()))?;
+            file = run_blocking(move || file.write_all(&chunk).map(|()| file))
+                .await
+                .map_err(Error::file(what()))?;
             (upload.progress)(sent);
         }
         let metadata = upload.metadata.map(|backup| {
@@ -857,11 +856,9 @@ fn persist_durably(file: NamedTempFile, dir: &Path, path: &Path) -> io::Result<(
     File::open(dir)?.sync_all()
 }
 
-async fn write_chunk(mut file: NamedTempFile, chunk: Bytes) -> io::Result<NamedTempFile> {
-    run_blocking(move || file.write_all(&chunk).map(|()| file)).await
-}
-
 /// Runs blocking disk I/O on Tokio's blocking pool.
-async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }

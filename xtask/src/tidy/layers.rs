@@ -1,8 +1,8 @@
 //! Checks that dependencies point one way, both between crates and between the modules of `store`.
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
-//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher` and the
-//! external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
+//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
+//! `fake-bucket` and the external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::Finding;
 use super::tree::{File, Tree};
@@ -48,6 +48,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client", &[]),
     ("run", &["client"]),
     ("quorlite", &["client", "command", "sql", "run"]),
+    ("fake-bucket", &[]),
     ("launcher", &[]),
     ("bench", &["sqlite", "launcher"]),
     ("checkers", &["command"]),
@@ -181,7 +182,8 @@ fn check_dependency(
     let name = dependency.name;
     if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
         let is_simulator_test = *target == "sim" && ["store", "quorlited"].contains(&dir);
-        let is_allowed_for_tests = dependency.is_dev && (is_simulator_test || *target == "launcher");
+        let is_allowed_for_tests =
+            dependency.is_dev && (is_simulator_test || ["launcher", "fake-bucket"].contains(target));
         let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }

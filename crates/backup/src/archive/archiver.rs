@@ -30,7 +30,7 @@ use tracing::{info, warn};
 
 use crate::Error;
 use crate::archive::{
-    self, Archive, BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment, SCRATCH_PREFIX, store_error,
+    self, Archive, BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment, SCRATCH_PREFIX,
 };
 use crate::config::AutoBackup;
 use crate::uploader::{ClockSource, Retention, abort_on_stop, database_bytes, days_to_us};
@@ -231,7 +231,7 @@ impl Archiver {
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
         if state.needs_initial_backup {
-            let revision = self.node.fetch_revision().await.map_err(store_error)?;
+            let revision = self.node.fetch_revision().await?;
             // A cluster without data must not supersede an earlier cluster's archive in the same location.
             if revision.is_pristine {
                 return Ok(());
@@ -244,11 +244,7 @@ impl Archiver {
                 return Ok(());
             }
             let now = SystemTime::now();
-            let next_segment = self
-                .node
-                .read_segment_after(state.last, SEGMENT_TARGET_BYTES)
-                .await
-                .map_err(store_error)?;
+            let next_segment = self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES).await?;
             let is_caught_up = match next_segment {
                 NextSegment::UpToDate => true,
                 NextSegment::Segment(segment) => {
@@ -299,7 +295,7 @@ impl Archiver {
         let scratch = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let scratch = scratch.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
         let database = self.node.build_initial_backup(scratch.path().to_owned()).await;
-        let Some(database) = database.map_err(store_error)? else {
+        let Some(database) = database? else {
             return Ok(None);
         };
         let Some(time_us) = self.find_first_write_us().await? else {
@@ -321,12 +317,7 @@ impl Archiver {
         // crash before the segments would leave an empty database as the latest restorable state, even for a cluster
         // that began with `-auto-restore`.
         while state.last < applied {
-            match self
-                .node
-                .read_segment_after(state.last, SEGMENT_TARGET_BYTES)
-                .await
-                .map_err(store_error)?
-            {
+            match self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES).await? {
                 NextSegment::Segment(segment) => self.upload_segment(state, segment).await?,
                 NextSegment::UpToDate | NextSegment::Gap => return Ok(None),
             }
@@ -348,14 +339,9 @@ impl Archiver {
     /// there is no such entry, or if the log has a gap before it.
     async fn find_first_write_us(&self) -> Result<Option<i64>, Error> {
         let mut last = 0;
-        while let NextSegment::Segment(segment) = self
-            .node
-            .read_segment_after(last, SEGMENT_TARGET_BYTES)
-            .await
-            .map_err(store_error)?
-        {
+        while let NextSegment::Segment(segment) = self.node.read_segment_after(last, SEGMENT_TARGET_BYTES).await? {
             for entry in &segment.entries {
-                if let Some(time_us) = entry.describe().map_err(store_error)?.time_us {
+                if let Some(time_us) = entry.describe()?.time_us {
                     return Ok(Some(time_us));
                 }
             }
@@ -410,7 +396,7 @@ impl Archiver {
             // If this node's log does not contain the last archived entry, appending to the archive would mix two
             // histories.
             let last = segment.entries.last().cloned().unwrap_or_default();
-            if !self.node.contains_entry(last).await.map_err(store_error)? {
+            if !self.node.contains_entry(last).await? {
                 return Err(self.diverged_history_error(object.last));
             }
             (state.contiguous_after, state.last, state.time_us) =
@@ -438,7 +424,7 @@ impl Archiver {
         {
             // This base backup is newer than the archived log, so we do not know which entries followed it. Archiving
             // can resume from it only if nothing has been written since.
-            let revision = self.node.fetch_revision().await.map_err(store_error)?;
+            let revision = self.node.fetch_revision().await?;
             if revision.clock_us == base.time_us
                 && self
                     .ignore_undecryptable(self.archive.probe_base_backup(&base).await)?
@@ -482,9 +468,7 @@ impl Archiver {
 
     async fn upload_segment(&self, state: &mut ArchiveState, mut segment: ArchiveSegment) -> Result<(), Error> {
         segment.contiguous_after = state.contiguous_after;
-        let time_us = segment
-            .record_clock_regressions(&state.clock_regressions, state.time_us)
-            .map_err(store_error)?;
+        let time_us = segment.record_clock_regressions(&state.clock_regressions, state.time_us)?;
         let clock_regressions = segment.clock_regressions.clone();
         let (first, last) = segment.range();
         let bytes: usize = segment.entries.iter().map(|entry| entry.body.len()).sum();
@@ -526,7 +510,7 @@ impl Archiver {
                 if since.elapsed() > LOAD_IDLE_TIMEOUT {
                     self.blocked_since = None;
                     let aborted = self.node.discard_abandoned_loads(index, BASE_BACKUP_RETRY_DELAY).await;
-                    aborted.map_err(store_error)?;
+                    aborted?;
                 }
                 return Ok(false);
             }

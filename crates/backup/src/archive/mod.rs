@@ -17,21 +17,20 @@
 mod archiver;
 pub(crate) mod recovery;
 
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use chrono::{DateTime, NaiveDate, NaiveDateTime, Utc};
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
 use service::read::BodyStream;
 use store::node::archive::ArchiveSegment;
 
 use crate::Error;
-use crate::storage::{Destination, Download, ListedObject, ObjectUpload};
+use crate::storage::{Destination, Download, ListedObject, ObjectUpload, read_to_end, run_blocking};
 
 pub use crate::archive::archiver::Archiver;
 pub use crate::archive::recovery::{DEFAULT_LIST_WINDOW_US, ListedEntry, PastStateBuilder, Recovery};
@@ -128,7 +127,9 @@ impl Archive {
     }
 
     async fn put_base_backup(&self, base: &BaseBackup, body: BodyStream, bytes: u64) -> Result<u64, Error> {
-        self.put(&self.base_backup_path(base), body, bytes).await
+        self.destination
+            .put(&self.base_backup_path(base), ObjectUpload::from_stream(body, bytes))
+            .await
     }
 
     fn base_backup_path(&self, base: &BaseBackup) -> String {
@@ -152,37 +153,32 @@ impl Archive {
         self.put_compressed(&name, move || segment.to_bytes()).await
     }
 
-    /// Compresses and uploads an object that fits in memory. `encode` runs on a blocking thread.
+    /// Compresses and uploads the bytes that `encode` returns. `encode` runs on Tokio's blocking pool.
     async fn put_compressed(
         &self,
         name: &str,
         encode: impl FnOnce() -> Vec<u8> + Send + 'static,
     ) -> Result<u64, Error> {
-        let compressed = run_blocking("compress an archive object", move || {
+        let compressed = run_blocking(move || {
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
             gzip.write_all(&encode())?;
             gzip.finish()
         });
-        let compressed = Bytes::from(compressed.await?);
-        let bytes = compressed.len() as u64;
-        let body = Box::pin(stream::iter([Ok(compressed)]));
-        self.put(name, body, bytes).await
+        let compressed = compressed.await.map_err(Error::file("compress an archive object"))?;
+        let upload = ObjectUpload::from_bytes(compressed.into());
+        self.destination.put(name, upload).await
     }
 
     async fn fetch_segment(&self, cluster: u64, object: &LogSegment) -> Result<ArchiveSegment, Error> {
         let name = self.segment_path(cluster, object);
         let what = format!("read {name}");
-        let mut chunks = self.destination.get(&name).await?;
-        let mut compressed = Vec::new();
-        while let Some(chunk) = chunks.next().await {
-            compressed.extend_from_slice(&chunk.map_err(Error::bucket(what.clone()))?);
-        }
-        let decompressed = run_blocking(&what, move || {
+        let compressed = read_to_end(self.destination.get(&name).await?, &what).await?;
+        let decompressed = run_blocking(move || {
             let mut bytes = Vec::new();
             MultiGzDecoder::new(compressed.as_slice()).read_to_end(&mut bytes)?;
             Ok(bytes)
         });
-        let segment = ArchiveSegment::from_bytes(decompressed.await?.into());
+        let segment = ArchiveSegment::from_bytes(decompressed.await.map_err(Error::file(&what))?.into());
         segment.map_err(|error| Error::Invalid(format!("could not {what}: {error}")))
     }
 
@@ -190,25 +186,11 @@ impl Archive {
         format!("{}/{}/{}", self.dir, segments_dir(cluster), object.name())
     }
 
-    async fn put(&self, name: &str, body: BodyStream, bytes: u64) -> Result<u64, Error> {
-        let upload = ObjectUpload {
-            metadata: None,
-            body,
-            bytes,
-            progress: &|_| {},
-        };
-        self.destination.put(name, upload).await
-    }
-
     async fn put_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
-        let name = self.span_path(span);
         // The object's name already contains all of the span's fields. The name is also stored as the content, because
         // some storage services reject empty objects.
-        let bytes = Bytes::from(span.name());
-        let length = bytes.len() as u64;
-        self.put(&name, Box::pin(stream::iter([Ok(bytes)])), length)
-            .await
-            .map(drop)
+        let upload = ObjectUpload::from_bytes(span.name().into());
+        self.destination.put(&self.span_path(span), upload).await.map(drop)
     }
 
     async fn remove_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
@@ -234,19 +216,6 @@ impl Archive {
             removed => removed,
         }
     }
-}
-
-/// Runs CPU-intensive work or disk I/O on Tokio's blocking pool. `what` names the operation in errors.
-async fn run_blocking<T: Send + 'static>(
-    what: &str,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, Error> {
-    let done = tokio::task::spawn_blocking(work).await.map_err(io::Error::other);
-    done.flatten().map_err(Error::file(what))
-}
-
-fn store_error(error: store::Error) -> Error {
-    Error::Invalid(store::error::error_chain(&error))
 }
 
 /// The directory of base backups.

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::fmt::Display;
-use std::io::{self, BufReader};
+use std::io::BufReader;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -19,13 +19,13 @@ use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
 };
 use store::{LocalExtension, Node};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 
 use crate::Error;
 use crate::archive::{self, Archive, BaseBackup, ClusterSpan, LogSegment, SCRATCH_PREFIX, format_utc};
 use crate::config::{self, AutoBackup};
-use crate::restore::{DOWNLOAD_QUEUE_CHUNKS_MAX, DownloadReader};
-use crate::storage::Destination;
+use crate::restore::read_blocking;
+use crate::storage::{Destination, run_blocking};
 
 /// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
 const PREFETCH_SEGMENTS: usize = 8;
@@ -160,11 +160,12 @@ impl Recovery {
             if object.last <= replay.index() {
                 continue;
             }
-            let (returned, reached) = replay_segment(replay, segment, until).await?;
-            replay = returned;
+            let applied = run_blocking(move || Ok((replay.apply(&segment, until), replay)));
+            let reached;
+            (reached, replay) = applied.await.map_err(Error::file("replay the log"))?;
             progress(replay.index(), replay.revision().clock_us);
             let reached = reached.map_err(|error| {
-                let last = replay.last_valid_index();
+                let (error, last) = (common::error_chain(&error), replay.last_valid_index());
                 Error::Invalid(format!(
                     "{error}; the archive is intact up to entry {last}, which you can restore with --index {last}"
                 ))
@@ -199,7 +200,7 @@ impl Recovery {
         let mut segments = Box::pin(self.fetch_segments_after(cluster, after, since_us));
         while let Some((_, segment)) = segments.next().await {
             for entry in segment?.entries {
-                let described = entry.describe().map_err(archive::store_error)?;
+                let described = entry.describe()?;
                 let Some(time_us) = described.time_us else { continue };
                 let is_late = until.time_us().is_some_and(|last_us| time_us > last_us);
                 match until {
@@ -348,24 +349,13 @@ impl Recovery {
         dir: &Path,
         extensions: Vec<LocalExtension>,
     ) -> Result<ArchiveReplay, Error> {
-        let what = format!("read {}", base.name());
-        let mut chunks = self.archive.fetch_base_backup(base).await?;
-        let (tx, rx) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
-        let dir = dir.to_owned();
-        let building = tokio::task::spawn_blocking(move || {
-            let mut decompressed = MultiGzDecoder::new(BufReader::new(DownloadReader::new(rx)));
+        let (download, dir) = (self.archive.fetch_base_backup(base).await?, dir.to_owned());
+        let begin = move |reader| {
+            let mut decompressed = MultiGzDecoder::new(BufReader::new(reader));
             ArchiveReplay::begin(&dir, extensions, Runner::Threads, &mut decompressed)
-        });
-        while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.map_err(Error::bucket(what.clone()))?;
-            if tx.send(chunk).await.is_err() {
-                // The blocking task has stopped reading, normally because it failed. Its result is checked below.
-                break;
-            }
-        }
-        drop(tx);
-        let built = building.await.map_err(io::Error::other).map_err(Error::file(what))?;
-        built.map_err(archive::store_error)
+        };
+        let (replay, _) = read_blocking(download, &format!("read {}", base.name()), begin).await?;
+        Ok(replay?)
     }
 
     /// Downloads, in order, the log segments that end after entry `index` and whose last write is at or after
@@ -396,21 +386,6 @@ impl Recovery {
         });
         fetched.buffered(PREFETCH_SEGMENTS)
     }
-}
-
-/// Replays a segment on the blocking pool, and returns the `ArchiveReplay` along with the result.
-async fn replay_segment(
-    mut replay: ArchiveReplay,
-    segment: ArchiveSegment,
-    until: RecoveryTarget,
-) -> Result<(ArchiveReplay, Result<ReplayStop, String>), Error> {
-    let done = tokio::task::spawn_blocking(move || {
-        let reached = replay.apply(&segment, until);
-        (replay, reached.map_err(|error| store::error::error_chain(&error)))
-    });
-    done.await
-        .map_err(io::Error::other)
-        .map_err(Error::file("replay the log"))
 }
 
 /// Estimated peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use command::request::{RequestKind, Statement};
+use fake_bucket::{Object, TestBucket};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
@@ -15,7 +16,6 @@ use store::node::IndexedContentHash;
 use super::Restore;
 use crate::Error;
 use crate::config::AutoRestore;
-use crate::testing::{Object, TestBucket};
 
 /// Executes a write and returns its error message, if any.
 async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use backup::testing::{Fault, TestBucket};
+use fake_bucket::{Fault, TestBucket};
 
 use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster, assert_same_content};
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use backup::testing::{Object, TestBucket};
+use fake_bucket::{Object, TestBucket};
 use hyper::Method;
 use serde_json::Value;
 

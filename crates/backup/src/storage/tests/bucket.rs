@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use common::config_file::ConfigObject;
+use fake_bucket::{BUCKET_NAME, Fault, Object, TestBucket};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
 use crate::Error;
 use crate::storage::{BackupMetadata, Destination, ListedObject, ObjectUpload};
-use crate::testing::{BUCKET_NAME, Fault, Object, TestBucket};
 
 fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
     Destination::new(kind, &ConfigObject::parse(sub).unwrap(), Vec::new(), timeout)

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use command::request::{RequestKind, Statement};
+use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use futures_util::{StreamExt, stream};
 use service::Service;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 
 use crate::config::AutoBackup;
-use crate::testing::{Fault, Object, StoppableTask, TestBucket};
 use crate::uploader::{Uploader, fail_if_leadership_lost};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use command::request::{RequestKind, Statement};
+use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
@@ -13,7 +14,6 @@ use tokio::time::Instant;
 use crate::archive::archiver::Archiver;
 use crate::archive::recovery::{ListedEntry, Recovery};
 use crate::config::AutoBackup;
-use crate::testing::{Fault, Object, StoppableTask, TestBucket};
 use crate::uploader::Uploader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
