@@ -10,8 +10,8 @@
 //! ```
 //!
 //! For example, if a client sends 1,000 wrong passwords concurrently, at most one check per second acquires the lock
-//! and the rest time out. A previously accepted password bypasses the lock, so users who have logged in before are not
-//! delayed.
+//! and the rest time out. A previously accepted password bypasses the lock, unless the same address has just sent a
+//! wrong password for the same user. Other users behind the same proxy are therefore not delayed.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,7 +21,7 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -31,15 +31,12 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
 use crate::audit::AuditLog;
-use crate::users::{CredentialLookup, Error, Grant, RngUnavailable, Users, find_node_credentials};
+use crate::ticket::{self, Ticket};
+use crate::users::{CredentialLookup, Error, FAILED_LOGIN_DELAY, Grant, RngUnavailable, Users, find_node_credentials};
 use crate::{Credentials, Permission, Permissions};
 
 #[cfg(test)]
 mod tests;
-
-/// Delay before a client's invalid credentials are rejected. After a wrong password, other uncached passwords from the
-/// same address are not checked until this delay has elapsed.
-pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum time that a password check waits for earlier checks from the same client address.
 const LOGIN_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -56,6 +53,8 @@ pub struct AccessControl {
     /// The users file, or `None` if access control is disabled.
     file: Option<Arc<UsersFile>>,
     audit_log: Option<Arc<AuditLog>>,
+    /// Returns the key that signs tickets, or `None` until this node has joined a cluster.
+    ticket_key: Box<dyn Fn() -> Option<[u8; 32]> + Send + Sync>,
 }
 
 impl AccessControl {
@@ -64,6 +63,7 @@ impl AccessControl {
         Self {
             file: None,
             audit_log: None,
+            ticket_key: Box::new(|| None),
         }
     }
 
@@ -85,7 +85,7 @@ impl AccessControl {
                 hash_permits: Semaphore::new(CONCURRENT_HASHES_MAX),
                 login_locks: Mutex::default(),
             })),
-            audit_log: None,
+            ..Self::disabled()
         })
     }
 
@@ -93,6 +93,12 @@ impl AccessControl {
     pub fn with_audit_log(self, audit_log: Option<AuditLog>) -> Self {
         let audit_log = audit_log.map(Arc::new);
         Self { audit_log, ..self }
+    }
+
+    /// Sets the source of the key that signs tickets. The key must be the same on all nodes.
+    pub fn with_ticket_key(self, key: impl Fn() -> Option<[u8; 32]> + Send + Sync + 'static) -> Self {
+        let ticket_key = Box::new(key);
+        Self { ticket_key, ..self }
     }
 
     /// Returns the audit log, if there is one.
@@ -133,9 +139,9 @@ impl AccessControl {
         CallerIdentity::trusted(file.and_then(|file| file.with_loaded(|loaded| loaded.node_credentials.clone())))
     }
 
-    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if another
-    /// node forwarded the request. Forwarded requests are not delayed, because the forwarding node has already
-    /// throttled its own clients.
+    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if the
+    /// credentials have already passed the login throttle: another node forwarded the request, or an open stream is
+    /// checked again. Such checks are not delayed.
     ///
     /// # Errors
     ///
@@ -162,7 +168,11 @@ impl AccessControl {
         let Some(credentials) = credentials.filter(|_| !caller.public_permissions.allows(permission)) else {
             return Authorization::Decided(caller.authorize(Grant::default()));
         };
-        match users.look_up(credentials) {
+        let found = match from {
+            Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
+            None => users.look_up(credentials),
+        };
+        match found {
             CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
             CredentialLookup::Invalid | CredentialLookup::Unverified => {
                 let (file, audit_log) = (Arc::clone(file), self.audit_log.clone());
@@ -180,6 +190,53 @@ impl AccessControl {
             }
         }
     }
+
+    /// Returns a ticket with which `identity`, an authorized caller, can request `scope` until `expires`. If queries
+    /// need no credentials, returns a placeholder.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`AccessDenied::NoTicketKey`], or [`AccessDenied::Unauthorized`] if the user no longer exists.
+    pub fn issue_ticket(
+        &self,
+        identity: &CallerIdentity,
+        scope: &str,
+        expires: SystemTime,
+    ) -> Result<String, AccessDenied> {
+        let (Some(file), Some(_), Some(credentials)) = (&self.file, identity.name(), identity.credentials()) else {
+            return Ok("anonymous".to_owned());
+        };
+        let ticket = ticket::sign(&file.current_users(), &self.ticket_key()?, credentials, scope, expires);
+        ticket.ok_or(AccessDenied::Unauthorized)
+    }
+
+    /// Authenticates a caller by `ticket`. The identity has only the `query` permission, and no credentials with which
+    /// requests could be forwarded.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`AccessDenied::InvalidTicket`], [`AccessDenied::MissingPermission`] or [`AccessDenied::NoTicketKey`].
+    pub fn authorize_ticket(&self, ticket: &Ticket, now: SystemTime) -> Result<CallerIdentity, AccessDenied> {
+        let mut identity = CallerIdentity {
+            permissions: Permission::Query.to_set(),
+            details: None,
+        };
+        if let Some(file) = self.file.as_ref().filter(|_| !self.allows_anonymous(Permission::Query)) {
+            let grant = ticket::verify(&file.current_users(), &self.ticket_key()?, ticket, now);
+            let grant = grant.ok_or(AccessDenied::InvalidTicket)?;
+            grant.permissions.require(Permission::Query)?;
+            identity.details = Some(Arc::new(IdentityDetails {
+                credentials: None,
+                grant,
+            }));
+        }
+        Ok(identity)
+    }
+
+    fn ticket_key(&self) -> Result<Key, AccessDenied> {
+        let key = (self.ticket_key)().ok_or(AccessDenied::NoTicketKey)?;
+        Ok(Key::new(HMAC_SHA256, &key))
+    }
 }
 
 impl fmt::Debug for AccessControl {
@@ -194,12 +251,31 @@ impl fmt::Debug for AccessControl {
 /// The reason why a request was denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
-    /// The credentials are missing or invalid, or do not grant the permission.
+    /// The credentials are missing or invalid.
     #[error("unauthorized")]
     Unauthorized,
+    /// The credentials are valid, but do not grant this permission.
+    #[error("permission denied: this request requires the \"{}\" permission", .0.name())]
+    MissingPermission(Permission),
+    /// The ticket is malformed, forged, revoked or expired, or has a different scope.
+    #[error("the ticket has expired or is not valid for this request; get a new one from /db/ticket")]
+    InvalidTicket,
+    /// This node does not have the cluster secret, from which the key for tickets is derived.
+    #[error("this node cannot issue or check tickets until it has joined a cluster; try again later")]
+    NoTicketKey,
     /// The password was not checked because the client's address is throttled.
     #[error("too many failed login attempts from this address, so the password was not checked; try again later")]
     Throttled,
+}
+
+impl Permissions {
+    fn require(self, permission: Permission) -> Result<(), AccessDenied> {
+        match permission {
+            Permission::Request => self.require(Permission::Query).and(self.require(Permission::Execute)),
+            _ if self.allows(permission) => Ok(()),
+            _ => Err(AccessDenied::MissingPermission(permission)),
+        }
+    }
 }
 
 /// A caller's permissions and the credentials that it presented, if any.
@@ -243,6 +319,11 @@ impl CallerIdentity {
         self.permissions.allows(permission)
     }
 
+    /// Fails with [`AccessDenied::MissingPermission`] unless the caller has `permission`.
+    pub fn require(&self, permission: Permission) -> Result<(), AccessDenied> {
+        self.permissions.require(permission)
+    }
+
     /// Returns the caller's username in the users file, if any.
     pub fn name(&self) -> Option<&str> {
         self.details.as_ref()?.grant.name.as_deref()
@@ -270,8 +351,8 @@ impl PendingCaller {
     /// Authorizes the caller if `grant`, combined with the public permissions, includes the required permission.
     fn authorize(self, grant: Grant) -> Result<CallerIdentity, AccessDenied> {
         let permissions = grant.permissions.union(self.public_permissions);
-        if !permissions.allows(self.permission) {
-            return Err(AccessDenied::Unauthorized);
+        if let Err(denied) = permissions.require(self.permission) {
+            return Err(grant.name.map_or(AccessDenied::Unauthorized, |_| denied));
         }
         let details = self.credentials.map(|credentials| {
             Arc::new(IdentityDetails {

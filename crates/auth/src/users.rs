@@ -19,7 +19,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
 use std::hint::black_box;
-use std::sync::{Arc, OnceLock};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
@@ -30,6 +32,7 @@ use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use tokio::time::Instant;
 
 use crate::{Credentials, Permissions};
 
@@ -49,6 +52,10 @@ const KNOWN_FIELDS: [&str; 7] = [
     "perms",
     "tables",
 ];
+
+/// Delay before a client's invalid credentials are rejected. After a wrong password, other passwords from the same
+/// address are not checked until this delay has elapsed, except for the cached passwords of other users.
+pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -85,8 +92,12 @@ pub struct Grant {
 
 struct User {
     secret: StoredPassword,
+    /// A hash of the password or password hash in the users file. Unlike `secret`, it is the same on every node.
+    secret_hash: String,
     /// The HMAC of the correct password, cached at the first successful login to avoid repeating the slow hash.
     cached_login: OnceLock<Tag>,
+    /// The client addresses that have recently sent a wrong password, and until when they may not use `cached_login`.
+    throttled_until: Mutex<HashMap<IpAddr, Instant>>,
     grant: Grant,
 }
 
@@ -112,6 +123,12 @@ struct Token {
     grant: Grant,
     /// The last day on which the token is valid, in UTC, or `None` if the token never expires.
     last_day: Option<NaiveDate>,
+}
+
+impl Token {
+    fn is_current(&self) -> bool {
+        self.last_day.is_none_or(|last| Utc::now().date_naive() <= last)
+    }
 }
 
 /// The result of the fast credential check, [`Users::look_up`].
@@ -168,9 +185,7 @@ impl Users {
     pub fn look_up(&self, credentials: &Credentials) -> CredentialLookup {
         if !credentials.token.is_empty() {
             return match self.tokens.get(&hash_token(&credentials.token)) {
-                Some(token) if token.last_day.is_none_or(|last| Utc::now().date_naive() <= last) => {
-                    CredentialLookup::Valid(token.grant.clone())
-                }
+                Some(token) if token.is_current() => CredentialLookup::Valid(token.grant.clone()),
                 Some(_) | None => CredentialLookup::Invalid,
             };
         }
@@ -181,6 +196,27 @@ impl Users {
                 CredentialLookup::Valid(user.grant.clone())
             }
             Some(_) | None => CredentialLookup::Unverified,
+        }
+    }
+
+    /// Like [`Self::look_up`], but does not accept a cached password if `client` has sent a wrong password for the same
+    /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the correct
+    /// guess by its immediate response.
+    pub(crate) fn look_up_throttled(&self, credentials: &Credentials, client: IpAddr) -> CredentialLookup {
+        let is_cached = |user: &&User| credentials.token.is_empty() && user.cached_login.get().is_some();
+        let Some(user) = self.users.get(&credentials.username).filter(is_cached) else {
+            return self.look_up(credentials);
+        };
+        let found = self.look_up(credentials);
+        let mut throttled_until = user.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        if matches!(found, CredentialLookup::Unverified) {
+            let now = Instant::now();
+            throttled_until.retain(|_, until| *until > now);
+            throttled_until.insert(client, now + FAILED_LOGIN_DELAY);
+        }
+        match throttled_until.get(&client) {
+            Some(until) if *until > Instant::now() => CredentialLookup::Unverified,
+            Some(_) | None => found,
         }
     }
 
@@ -203,6 +239,30 @@ impl Users {
         user.cached_login
             .get_or_init(|| self.password_hmac(&credentials.password));
         Some(user.grant.clone())
+    }
+
+    /// Returns the username of the entry that `credentials` refer to, and the hash of that entry's secret.
+    pub(crate) fn find_secret_hash(&self, credentials: &Credentials) -> Option<(&str, &str)> {
+        if credentials.token.is_empty() {
+            let (name, user) = self.users.get_key_value(&credentials.username)?;
+            return Some((name, &user.secret_hash));
+        }
+        let (hash, token) = self.tokens.get_key_value(&hash_token(&credentials.token))?;
+        Some((token.grant.name.as_deref()?, hash))
+    }
+
+    /// Returns the hash of the secret and the grant of each unexpired entry with this username.
+    pub(crate) fn entries_named<'u>(&'u self, name: &'u str) -> impl Iterator<Item = (&'u str, &'u Grant)> {
+        let user = self
+            .users
+            .get(name)
+            .map(|user| (user.secret_hash.as_str(), &user.grant));
+        let tokens = self
+            .tokens
+            .iter()
+            .filter(move |(_, token)| token.grant.name.as_deref() == Some(name) && token.is_current());
+        user.into_iter()
+            .chain(tokens.map(|(hash, token)| (hash.as_str(), &token.grant)))
     }
 
     /// Returns whether [`Self::verify_password`] computes an Argon2id hash.
@@ -271,6 +331,13 @@ impl Users {
                 "user {name} has \"expires\" but no \"token_hash\"; only tokens can expire"
             ));
         }
+        let secret_hash = hash_token(
+            entry
+                .password_hash
+                .as_deref()
+                .or(entry.password.as_deref())
+                .unwrap_or_default(),
+        );
         let secret = match entry.password_hash {
             Some(hash) if !is_argon2id_hash(&hash) => {
                 return Err(format!(
@@ -291,7 +358,9 @@ impl Users {
             name,
             User {
                 secret,
+                secret_hash,
                 cached_login,
+                throttled_until: Mutex::default(),
                 grant,
             },
         );
@@ -446,7 +515,7 @@ pub fn hash_token(token: &str) -> String {
     encode_hex(digest(&SHA256, token.as_bytes()).as_ref())
 }
 
-fn encode_hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         // Writing to a String cannot fail.
         let _ = write!(text, "{byte:02x}");

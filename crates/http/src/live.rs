@@ -23,7 +23,7 @@ use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::{StreamExt, stream};
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use prost::Message;
-use service::changes::{ChangeItem, ChangeReader, WithoutValues};
+use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{
     Caller, CallerIdentity, EncodeError, Error, FailureKind, ReadConsistency, ReadLevel, ResponseBody, ResultEncoder,
@@ -78,8 +78,8 @@ pub(crate) trait MessageSource: Send + 'static {
     /// Returns an error message, which is sent to the client before the stream ends.
     fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
 
-    /// Returns the log index from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<u64>;
+    /// Returns the position from which the client can resume, or `None` if it must start over.
+    fn position(&self) -> Option<EventId>;
 
     /// Restricts future messages to what `identity` may read.
     ///
@@ -278,7 +278,7 @@ impl MessageSource for Subscription {
         }])
     }
 
-    fn position(&self) -> Option<u64> {
+    fn position(&self) -> Option<EventId> {
         None
     }
 

@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,15 +21,16 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use memory::{Reservation, Share};
 use net::BoxFuture;
-use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
+use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
     ApiRoute, PathMatch, READYZ_PATH, changes, cluster, console, debug, dry_run, metrics, sql, status, transaction,
     transfer,
 };
+use crate::failure;
 use crate::libsql::{self, socket};
 use crate::request::{ApiRequest, Params, RequestBody};
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
@@ -125,8 +126,6 @@ pub async fn dispatch(
         Method::OPTIONS => Permission::Public,
         _ => route.permission,
     };
-    let credentials = parse_credentials(&head.headers);
-    let admission = state.service.access().authorize(credentials, permission, client);
     let caller = Caller {
         client,
         started_at: began,
@@ -152,6 +151,11 @@ pub async fn dispatch(
         body,
         memory: Reservation::new(Share::Requests),
     };
+    let access = request.service().access();
+    let admission = match changes::parse_ticket(&request) {
+        Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
+        None => access.authorize(parse_credentials(&request.headers), permission, client),
+    };
     let admitted = admission.await;
     if request.service().access().is_enabled() {
         request.increment_counter(|requests| match admitted {
@@ -162,7 +166,7 @@ pub async fn dispatch(
     let identity = match admitted {
         Ok(identity) => identity,
         Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
-        Err(overloaded @ AccessDenied::Throttled) => return response::retry_later(overloaded),
+        Err(denied) => return failure::access_denied(denied),
     };
     request.caller.identity = identity;
     if route.rejects_method(&request.method) {

@@ -58,7 +58,10 @@ pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};
-pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
+pub use auth::{
+    AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
+    client_network,
+};
 pub use command::request::ReadLevel;
 pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
@@ -499,11 +502,6 @@ impl Caller {
 
 /// Fails with [`FailureKind::Unauthorized`] unless `caller` has `permission`.
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
-    if caller.identity.has_permission(permission) {
-        return Ok(());
-    }
-    Err(Error::new(
-        FailureKind::Unauthorized,
-        AccessDenied::Unauthorized.to_string(),
-    ))
+    let required = caller.identity.require(permission);
+    required.map_err(|denied| Error::new(FailureKind::Unauthorized, denied.to_string()))
 }

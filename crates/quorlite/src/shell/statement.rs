@@ -7,9 +7,9 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::output::OutputMode;
 use crate::output::renderer::{Renderer, TerminalSize};
 use crate::output::text::{RED, colorize};
-use crate::output::{OutputMode, create_file_renderer};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::query::make_json_body;
 use crate::shell::session::{InputSource, Session};
@@ -19,10 +19,21 @@ use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
 /// The outcome of a request.
 #[derive(Debug)]
 pub struct RequestOutcome {
-    /// The index and error of the first failed statement.
-    pub error: Option<(usize, String)>,
+    /// The error of the first failed statement.
+    pub error: Option<StatementError>,
     /// Whether the error rolled back earlier writes in the batch.
     pub is_rolled_back: bool,
+}
+
+/// The error of one statement in a request.
+#[derive(Debug)]
+pub struct StatementError {
+    /// The index of the statement in the request.
+    pub position: usize,
+    /// The name of SQLite's result code.
+    pub code: String,
+    /// The server's error message.
+    pub message: String,
 }
 
 /// Statements that are sent as one request.
@@ -143,6 +154,7 @@ pub fn send_and_print(
     let (shows_timer, shows_last_insert_id) = (session.settings.timer, session.settings.changes);
     let mut printer = ResultPrinter {
         texts,
+        preserves_values: session.preserves_values(),
         out: session.result_writer(),
         mode,
         screen,
@@ -165,19 +177,7 @@ pub fn send_and_print(
     let warnings = std::mem::take(&mut printer.warnings);
     let is_rolled_back = printer.has_successful_write && !errors.is_empty();
     drop(printer);
-    if !errors.is_empty() {
-        session.record_error();
-    }
-    for (at, error) in &errors {
-        if let Some(location) = batch.locations.get(*at) {
-            session.location.clone_from(location);
-        }
-        if screen.is_some() {
-            print_error_details(session, texts.get(*at).copied().unwrap_or_default(), error)?;
-        } else if source == InputSource::Script {
-            session.print_error(&format!("Error: {error}"))?;
-        }
-    }
+    report_statement_errors(session, batch, &errors)?;
     for warning in warnings {
         session.print_error(&format!("Warning: {warning}"))?;
     }
@@ -188,6 +188,32 @@ pub fn send_and_print(
             is_rolled_back,
         }),
     }
+}
+
+/// Counts and prints the `errors` of `batch`, unless they were already printed among its results.
+fn report_statement_errors(
+    session: &mut Session,
+    batch: &StatementBatch<'_>,
+    errors: &[StatementError],
+) -> Result<(), ClientError> {
+    if !errors.is_empty() {
+        session.record_error();
+    }
+    for error in errors {
+        // The server reports a TEMP table that does not last as long as the script expects. Stop even if the script
+        // ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
+        session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
+        if let Some(location) = batch.locations.get(error.position) {
+            session.location.clone_from(location);
+        }
+        if session.terminal_size().is_some() {
+            let statement = batch.texts.get(error.position).copied().unwrap_or_default();
+            print_error_details(session, statement, &error.message)?;
+        } else if session.source == InputSource::Script {
+            session.print_error(&format!("Error: {}", error.message))?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns how long to wait for the response to `batch`. Giving up would cancel a write that is still allowed to run.
@@ -216,10 +242,10 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     if session.settings.timer {
         path.push_str("&timings");
     }
-    if session.settings.blobarray || session.settings.mode.writes_sql() {
+    if session.settings.blobarray || session.preserves_values() {
         path.push_str("&blob_array");
     }
-    if session.settings.mode.writes_sql() {
+    if session.preserves_values() {
         path.push_str("&stored_values");
     }
     path
@@ -230,15 +256,16 @@ struct ResultPrinter<'s> {
     texts: &'s [&'s str],
     out: Box<dyn Write + 's>,
     mode: OutputMode,
+    preserves_values: bool,
     screen: Option<TerminalSize>,
     source: InputSource,
     shows_timer: bool,
     shows_last_insert_id: bool,
     renderer: Option<Box<dyn Renderer>>,
-    /// Statement errors, each with the index of its result. In a terminal, they are printed after all results, because
+    /// Statement errors. In a terminal, they are printed after all results, because
     /// finding an error's position in the SQL may take another request. In a script, they are also printed last, to
     /// stderr.
-    errors: Vec<(usize, String)>,
+    errors: Vec<StatementError>,
     warnings: Vec<String>,
     result_count: usize,
     /// "N rows affected" lines. They are buffered until the next table or the end of the response, because a later
@@ -256,14 +283,9 @@ impl ResultPrinter<'_> {
 impl ResultSink for ResultPrinter<'_> {
     fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
         self.flush_row_count_lines()?;
-        let renderer = match (&self.mode, self.source) {
-            // CSV and TSV output is usually saved to a file, so write NULL as an empty cell, which `.import` reads back
-            // as NULL. If the input is piped to `rqlite`, the output instead keeps rqlite's format, which prints
-            // `NULL`.
-            (OutputMode::Csv | OutputMode::Tsv, InputSource::Script | InputSource::Terminal) => {
-                create_file_renderer(&self.mode)
-            }
-            (mode, _) => mode.create_renderer(self.screen),
+        let renderer = match self.preserves_values {
+            true => self.mode.create_export_renderer(),
+            false => self.mode.create_renderer(self.screen),
         };
         let renderer = self.renderer.insert(renderer);
         renderer.begin_table(summary, &mut self.out)
@@ -285,7 +307,11 @@ impl ResultSink for ResultPrinter<'_> {
             if self.screen.is_none() && self.source != InputSource::Script {
                 writeln!(self.out, "Error: {error}")?;
             }
-            self.errors.push((self.result_count - 1, error));
+            self.errors.push(StatementError {
+                position: self.result_count - 1,
+                code: summary.sqlite_code,
+                message: error,
+            });
             self.row_count_lines.clear();
             return Ok(());
         }

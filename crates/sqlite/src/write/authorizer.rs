@@ -70,7 +70,7 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
 /// Authorizes the reads that were found in a statement's bytecode. Returns the reason if one is denied.
 pub(super) fn authorize_opened_tables(
     context: &WriterContext,
-    opened: &OpenedTables<'_>,
+    opened: &OpenedTables,
     is_write: bool,
 ) -> Result<(), &'static str> {
     if opened.reads_root_pages {
@@ -80,7 +80,7 @@ pub(super) fn authorize_opened_tables(
             return Err(ROOT_PAGE_MESSAGE);
         }
     }
-    for &table_name in &opened.names {
+    for table_name in &opened.names {
         let column_name = "";
         check_application_tables(
             context,

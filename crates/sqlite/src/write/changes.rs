@@ -148,17 +148,35 @@ impl Engine<'_> {
             return Ok(());
         }
         while let Some(table) = row_changes.table_without_columns() {
-            let mut columns = Vec::new();
-            self.with_internal("read the columns of a table", |cached_connection| {
-                let name = [CellRef::Text(&table)];
-                cached_connection.for_each_row(SELECT_STORED_COLUMNS, &name, |row| {
-                    if let [CellRef::Text(name)] = row {
-                        columns.push(String::from_utf8_lossy(name).into_owned());
-                    }
-                })
-            })?;
-            row_changes.set_columns(&table, columns);
+            self.read_column_names(&table)?;
         }
+        Ok(())
+    }
+
+    /// Reads the column names of the shadow tables in advance. Virtual tables can change them during COMMIT, when the
+    /// schema can no longer be queried.
+    pub(super) fn cache_shadow_table_columns(&self) -> Result<(), Error> {
+        let row_changes = &self.context.callbacks.row_changes;
+        if !row_changes.is_enabled() {
+            return Ok(());
+        }
+        let candidates = self.context.virtual_tables.lock().shadow_candidates.clone();
+        let tables = candidates.iter().map(String::as_bytes);
+        tables
+            .filter(|table| !row_changes.has_columns(table))
+            .try_for_each(|table| self.read_column_names(table))
+    }
+
+    fn read_column_names(&self, table: &[u8]) -> Result<(), Error> {
+        let mut columns = Vec::new();
+        self.with_internal("read the columns of a table", |cached_connection| {
+            cached_connection.for_each_row(SELECT_STORED_COLUMNS, &[CellRef::Text(table)], |row| {
+                if let [CellRef::Text(name)] = row {
+                    columns.push(String::from_utf8_lossy(name).into_owned());
+                }
+            })
+        })?;
+        self.context.callbacks.row_changes.set_columns(table, columns);
         Ok(())
     }
 }

@@ -290,3 +290,58 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
         copy.execute(&sql, rusqlite::params_from_iter(after)).unwrap();
     }
 }
+
+#[test]
+fn imported_segment_may_overlap_the_local_segment() {
+    let (mut sender, mut receiver) = (CaptureFixture::new(), CaptureFixture::new());
+    let entries = [
+        make_insert_entry(3, 1),
+        make_write_entry(4, make_execute_request(&["DELETE FROM t WHERE 0"])),
+        make_insert_entry(5, 2),
+        make_insert_entry(6, 3),
+    ];
+    // The sender starts a new segment after entry 4, for which the receiver's file has no group.
+    sender.apply(&entries[..2]);
+    sender.inner.applier().rotate_change_log_if_old(i64::MAX);
+    sender.apply(&entries[2..]);
+    receiver.apply(&entries);
+    let name = format!("{:020}.changes", 4);
+    let received = receiver.inner.generations.current().database().with_file_name(&name);
+    std::fs::copy(sender.dir.join(name), received).unwrap();
+    receiver.inner.applier().import_changes();
+    for _ in 0..2 {
+        assert_eq!(receiver.items_after(2), ["3:1", "5:2", "6:3"]);
+        for after in 0..6 {
+            assert_eq!(
+                receiver.log.count_after(after).unwrap(),
+                sender.log.count_after(after).unwrap()
+            );
+        }
+        receiver.reopen();
+    }
+}
+
+#[test]
+fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
+    let mut fixture = CaptureFixture::new();
+    let setup = "CREATE VIRTUAL TABLE Notes USING fts4(a); INSERT INTO Notes(Notes) VALUES('automerge=2')";
+    fixture.inner.execute(setup);
+    // FTS4 merges during COMMIT only after a large write to an index that has two levels.
+    for _ in 0..18 {
+        fixture.inner.execute("INSERT INTO Notes VALUES('word')");
+    }
+    let large = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<20000) \
+                 INSERT INTO Notes SELECT group_concat('w' || i || 'abcdefghijkl', ' ') FROM n";
+    let merged = fixture.inner.execute(large).index;
+    fixture.apply(&[make_insert_entry(merged + 1, 1)]);
+    assert_eq!(fixture.items_after(merged), [format!("{}:1", merged + 1)]);
+    let mut reader = fixture.log.read_after(merged - 1);
+    let item = reader.read_next(&WithValues);
+    let Some(ChangeItem::Group(group)) = item.unwrap() else {
+        panic!("the large write should have changes");
+    };
+    let removes_segment = |change: &Change| {
+        change.kind() == ChangeKind::Delete && group.tables[change.table as usize].name == "Notes_segdir"
+    };
+    assert!(group.changes.iter().any(removes_segment));
+}
