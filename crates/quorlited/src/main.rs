@@ -1,11 +1,8 @@
 //! The `quorlited` binary. Parses the command line and runs a subcommand or the server.
 
-use std::fs::Permissions;
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::process::ExitCode;
 
-use anyhow::anyhow;
 use quorlited::allocator::ServerAllocator;
 use quorlited::commands::Command;
 use quorlited::config::Config;
@@ -53,26 +50,10 @@ fn main() -> ExitCode {
         Ok(config) => config,
         Err(config_error) => return print_stderr(&config_error.to_string(), EXIT_FAILURE),
     };
-    match run_server(config) {
+    match server::run(config) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => print_stderr(&format!("fatal: {error}"), EXIT_FAILURE),
     }
-}
-
-fn run_server(mut config: Config) -> anyhow::Result<()> {
-    process::start_logging(&config.log_level)?;
-    if !config.is_ephemeral {
-        return process::block_on(server::run_quorlited(config))?;
-    }
-    let dir = tempfile::Builder::new()
-        .prefix("quorlite-")
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir();
-    let dir = dir.map_err(|error| anyhow!("could not create a temporary data directory: {error}"))?;
-    config.store.dir = dir.path().to_owned();
-    process::block_on(server::run_quorlited(config))??;
-    dir.close()
-        .map_err(|error| anyhow!("could not remove the temporary data directory: {error}"))
 }
 
 /// Prints `text` to standard output and returns a successful exit code.

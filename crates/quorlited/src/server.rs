@@ -19,8 +19,10 @@
 
 use std::convert::Infallible;
 use std::fmt::Display;
+use std::fs::Permissions;
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +91,23 @@ struct RunningServer {
 }
 
 /// Runs the server until it receives a shutdown signal or fails. An error's message already includes its causes.
-pub async fn run_quorlited(mut config: Config) -> Result<()> {
+pub fn run(mut config: Config) -> Result<()> {
+    process::start_logging(&config.log_level)?;
+    if !config.is_ephemeral {
+        return process::block_on(run_quorlited(config))?;
+    }
+    let dir = tempfile::Builder::new()
+        .prefix("quorlite-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir();
+    let dir = dir.map_err(could_not("create a temporary data directory"))?;
+    config.store.dir = dir.path().to_owned();
+    process::block_on(run_quorlited(config))??;
+    dir.close().map_err(could_not("remove the temporary data directory"))
+}
+
+/// Starts the components, serves requests, and stops the components.
+async fn run_quorlited(mut config: Config) -> Result<()> {
     let crash_guard = Arc::<CrashGuard>::default();
     let mut signals =
         ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(could_not("install signal handlers"))?;
