@@ -27,7 +27,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{FromArgMatches as _, Parser};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use client::ClientSettings;
 
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
@@ -127,18 +127,16 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
 
 /// Formats an error on one line. The text for an unknown option matches rqlite's shell.
 fn format_usage_error(error: &clap::Error) -> String {
-    let option = error.get(ContextKind::InvalidArg);
-    match (error.kind(), option, error.get(ContextKind::SuggestedArg)) {
-        (ErrorKind::UnknownArgument, Some(option), None) => format!("undefined option {option}"),
-        (ErrorKind::UnknownArgument, Some(option), Some(hint)) => {
-            format!("undefined option {option}: did you mean {hint}?")
-        }
-        _ => {
-            let text = error.to_string();
-            let message = text.trim_start_matches("error: ").split("\n\n").next();
-            message.unwrap_or_default().replace("\n ", "")
-        }
+    if let (ErrorKind::UnknownArgument, Some(option)) = (error.kind(), error.get(ContextKind::InvalidArg)) {
+        let (option, command) = (option.to_string(), ShellArguments::command());
+        let names = command.get_arguments().filter_map(clap::Arg::get_long);
+        let hint = common::closest_match(option.trim_start_matches('-'), names);
+        let hint = hint.map_or(String::new(), |name| format!(": did you mean --{name}?"));
+        return format!("undefined option {option}{hint}");
     }
+    let text = error.to_string();
+    let message = text.trim_start_matches("error: ").split("\n\n").next();
+    message.unwrap_or_default().replace("\n ", "")
 }
 
 fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings) -> ExitCode {

@@ -1,7 +1,5 @@
 //! Tests for the shell's flags.
 
-use clap::CommandFactory as _;
-
 use super::*;
 
 fn parse_options(line: &str) -> Result<ShellArguments, String> {
@@ -43,7 +41,6 @@ fn accepts_the_syntax_of_rqlite() {
 #[test]
 fn usage_errors_name_the_invalid_option_on_one_line() {
     for (line, text) in [
-        ("--x", "undefined option --x"),
         ("-x", "undefined option -x"),
         ("--hots", "undefined option --hots: did you mean --host?"),
         ("--port", "--port"),
@@ -57,6 +54,7 @@ fn usage_errors_name_the_invalid_option_on_one_line() {
         let error = parse_settings(line).unwrap_err();
         assert!(error.contains(text) && !error.contains('\n'), "{line}: {error}");
     }
+    assert_eq!(parse_settings("--x").unwrap_err(), "undefined option --x");
 }
 
 #[test]
