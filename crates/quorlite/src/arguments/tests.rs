@@ -39,6 +39,15 @@ fn login(user: &str, password: &str) -> Option<Credentials> {
 }
 
 #[test]
+fn errors_do_not_reveal_a_password_in_a_url() {
+    let url = "http://ada:s3cret@host";
+    for error in [endpoints(&format!("-H {url} -p 1"), None), endpoints("", Some(url))] {
+        let error = error.unwrap_err();
+        assert!(error.ends_with("use --user") && !error.contains("s3cret"), "{error}");
+    }
+}
+
+#[test]
 fn parses_go_durations_and_seconds() {
     for (text, millis) in [
         ("250ms", 250),

@@ -47,7 +47,7 @@ mod tests;
 pub struct ShellArguments {
     /// Run SQL or a dot command and exit; repeat the flag to run several commands in order; the shell exits with code 1
     /// at the first error.
-    #[arg(short = 'e', long = "execute", value_name = "SQL")]
+    #[arg(short = 'e', long = "execute", value_name = "SQL", allow_hyphen_values = true)]
     statements: Vec<String>,
     /// Output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote or tsv.
     #[arg(short, long, value_parser = parse_mode, default_value_ifs([("csv", "true", "csv"), ("json", "true", "json")]))]
