@@ -92,7 +92,7 @@ impl AutoBackup {
     /// Reads an `-auto-backup` file. If the destination is a local directory, checks that it is writable. If it is a
     /// bucket, does not contact it.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read_config_file(path, with_logged_warnings(path, Self::from_fields))
+        read_and_log_warnings(path, Self::from_fields)
     }
 
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
@@ -144,7 +144,7 @@ impl AutoBackup {
 impl AutoRestore {
     /// Reads an `-auto-restore` file. Does not contact the bucket.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read_config_file(path, with_logged_warnings(path, Self::from_fields))
+        read_and_log_warnings(path, Self::from_fields)
     }
 
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
@@ -250,17 +250,11 @@ impl AnyConfig {
     }
 }
 
-/// Wraps `parse` so that, if it succeeds, a warning is logged for each unknown field or suspicious value in the file at
-/// `path`.
-fn with_logged_warnings<T>(
-    path: &Path,
-    parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>,
-) -> impl FnOnce(&ConfigObject) -> ConfigResult<T> {
-    move |fields| {
-        let value = parse(fields)?;
-        fields.log_warnings(&path.display().to_string());
-        Ok(value)
-    }
+/// Like [`read_config_file`], but also logs a warning for each unknown field or suspicious value.
+fn read_and_log_warnings<T>(path: &Path, parse: fn(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {
+    read_config_file(path, |fields| {
+        parse(fields).inspect(|_| fields.log_warnings(&path.display().to_string()))
+    })
 }
 
 fn read_config_file<T>(path: &Path, parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {

@@ -59,13 +59,6 @@ struct Inner {
 /// that concurrent requests wait for that connection and share it.
 type ConnectionSlot = tokio::sync::Mutex<Option<Arc<MultiplexedConnection>>>;
 
-/// The result of a successful join.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinSuccess {
-    /// The address at which the leader was reached.
-    pub leader: String,
-}
-
 /// Whether a request reused a pooled connection. The peer may have closed a pooled connection without this node
 /// noticing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +89,7 @@ impl PeerClient {
         &self.0.counters
     }
 
-    /// Sends a join request to `address`, following redirects to the leader.
+    /// Sends a join request to `address`, following redirects to the leader. Returns the leader's address.
     ///
     /// The leader first returns the cluster secret, which is passed to `store_secret`. The request is then repeated on
     /// an authenticated connection, and only this second request makes the node a member.
@@ -111,7 +104,7 @@ impl PeerClient {
         join: &JoinRequest,
         timeout: Duration,
         store_secret: impl Fn(&SecretRecord) -> Result<(), Error>,
-    ) -> Result<JoinSuccess, Error> {
+    ) -> Result<String, Error> {
         let mut address = address.to_owned();
         for _ in 0..=REDIRECTS_MAX {
             let request = || PeerRequestKind::Join(join.clone());
@@ -127,7 +120,7 @@ impl PeerClient {
                 response => response,
             };
             match response {
-                PeerResponseKind::Done(_) => return Ok(JoinSuccess { leader: address }),
+                PeerResponseKind::Done(_) => return Ok(address),
                 PeerResponseKind::Redirect(leader) => address = leader.address,
                 PeerResponseKind::NoLeader(_) => return Err(Error::NoLeader),
                 other => return Err(unexpected_response_error(&address, other).into()),
@@ -161,28 +154,21 @@ impl PeerClient {
 
     /// Announces to the node at `address` that this node is waiting to bootstrap a cluster.
     pub async fn notify(&self, address: &str, notify: NotifyRequest, timeout: Duration) -> Result<(), PeerError> {
-        match self
-            .call_idempotent(address, Channel::Admission, PeerRequestKind::Notify(notify), timeout)
-            .await?
-        {
-            PeerResponseKind::Done(_) => Ok(()),
-            other => Err(unexpected_response_error(address, other)),
-        }
+        self.call_admission(address, PeerRequestKind::Notify(notify), timeout)
+            .await
     }
 
     /// Requests a reservation for `attempt` from `peer`.
     pub async fn reserve(&self, peer: &Peer, attempt: BootstrapAttempt, timeout: Duration) -> Result<(), PeerError> {
-        match self
-            .call_idempotent(
-                &peer.address,
-                Channel::Admission,
-                PeerRequestKind::Reserve(attempt),
-                timeout,
-            )
-            .await?
-        {
+        let request = PeerRequestKind::Reserve(attempt);
+        self.call_admission(&peer.address, request, timeout).await
+    }
+
+    /// Sends a request on the admission channel whose successful response has no content.
+    async fn call_admission(&self, address: &str, kind: PeerRequestKind, timeout: Duration) -> Result<(), PeerError> {
+        match self.call_idempotent(address, Channel::Admission, kind, timeout).await? {
             PeerResponseKind::Done(_) => Ok(()),
-            other => Err(unexpected_response_error(&peer.address, other)),
+            other => Err(unexpected_response_error(address, other)),
         }
     }
 
@@ -351,11 +337,10 @@ impl PeerClient {
         }
         let id = self.next_id();
         let frame = encode_forwarded_request(id, forwarded);
-        let (call, mut start) = self
+        let (call, start) = self
             .call_once((&leader.address, Channel::Service), (id, frame), deadline)
             .await
             .1?;
-        let rest = start.take_remaining_frames();
         match start.kind {
             PeerResponseKind::Head(ResponseHead {
                 payload_kind,
@@ -366,7 +351,7 @@ impl PeerClient {
                 let body = if is_complete {
                     ResponseBody::Complete(fragment.bytes)
                 } else {
-                    ResponseBody::Stream(call.into_chunks(fragment, rest))
+                    ResponseBody::Stream(call.into_chunks(fragment, start.rest))
                 };
                 match PayloadKind::try_from(payload_kind) {
                     Ok(PayloadKind::Body) => Ok(Ok(operation::OperationResponse::Body(body))),
@@ -546,7 +531,8 @@ enum Waiter {
 pub struct ResponseStart {
     /// The content of the first frame.
     pub kind: PeerResponseKind,
-    rest: Option<mpsc::Receiver<PeerResponseKind>>,
+    /// The receiver for the remaining frames, if there are any.
+    pub rest: Option<mpsc::Receiver<PeerResponseKind>>,
 }
 
 /// An in-flight request. Dropping this value before the response is complete sends a cancellation to the peer, although
@@ -640,13 +626,6 @@ impl PendingCall {
                 Err(error) => Some((Err(error), None)),
             }
         }))
-    }
-}
-
-impl ResponseStart {
-    /// Takes the receiver for the remaining frames, if there are any.
-    pub fn take_remaining_frames(&mut self) -> Option<mpsc::Receiver<PeerResponseKind>> {
-        self.rest.take()
     }
 }
 

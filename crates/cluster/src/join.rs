@@ -182,7 +182,7 @@ pub async fn join_through(
     bootstrap.begin_join(node).await?;
     let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
     match client.join(target, request, RPC_TIMEOUT, store_secret).await {
-        Ok(joined) => Ok(joined.leader),
+        Ok(leader) => Ok(leader),
         // The join may have succeeded, so leave the `joining` flag set in the reservation file.
         Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
         Err(error) => {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::BoxFuture;
+use serde::{Deserialize, Serialize};
 use service::Service;
 use store::Node;
 use store::member::Peer;
@@ -44,18 +45,24 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often to check whether this node is the leader and the key is due to be rewritten.
 const KEY_WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The value of the leader key.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// The JSON value of the leader key. Empty fields are omitted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default)]
 pub struct LeaderRecord {
     /// The leader's name (`-node-id`).
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// The URL of the leader's HTTP API.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub api_addr: String,
     /// The leader's inter-node address.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub addr: String,
     /// The leader's incarnation, or empty if another program wrote the key.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub incarnation: String,
     /// True if the node is about to form the cluster and is not the leader yet.
+    #[serde(rename = "forming", skip_serializing_if = "std::ops::Not::not")]
     pub is_forming: bool,
 }
 

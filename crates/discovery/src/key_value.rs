@@ -19,7 +19,7 @@ use common::error_chain;
 use net::BoxFuture;
 use outbound::TlsSettings;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use service::Service;
 use service::counters::DiscoverySource;
@@ -77,18 +77,10 @@ impl<S: KeyValueStore> LeaderKey<S> {
         let Some(value) = self.store.get(&self.key).await? else {
             return Ok(None);
         };
-        let value: LeaderRecordJson = serde_json::from_slice(&value).map_err(|error| {
-            io::Error::other(format!(
-                "the value of the discovery key is not a valid leader record: {error}"
-            ))
-        })?;
-        Ok(Some(LeaderRecord {
-            id: value.id,
-            api_addr: value.api_addr,
-            addr: value.addr,
-            incarnation: value.incarnation,
-            is_forming: value.forming,
-        }))
+        let invalid =
+            |error: serde_json::Error| format!("the value of the discovery key is not a valid leader record: {error}");
+        let record = serde_json::from_slice(&value).map_err(invalid);
+        record.map(Some).map_err(io::Error::other)
     }
 }
 
@@ -106,45 +98,17 @@ impl<S: KeyValueStore> Registry for LeaderKey<S> {
 
     fn create<'a>(&'a self, record: &'a LeaderRecord) -> BoxFuture<'a, io::Result<bool>> {
         Box::pin(async {
-            let created = self.store.create(&self.key, encode_record(record)?).await;
+            let created = self.store.create(&self.key, serde_json::to_vec(record)?).await;
             self.record_status(created, |is_created| is_created.then(|| record.addr.clone()))
         })
     }
 
     fn write<'a>(&'a self, record: &'a LeaderRecord) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async {
-            let written = self.store.put(&self.key, encode_record(record)?).await;
+            let written = self.store.put(&self.key, serde_json::to_vec(record)?).await;
             self.record_status(written, |()| Some(record.addr.clone()))
         })
     }
-}
-
-/// The JSON value of the leader key. Empty fields are omitted.
-#[derive(Default, Deserialize, Serialize)]
-#[serde(default)]
-struct LeaderRecordJson {
-    #[serde(skip_serializing_if = "String::is_empty")]
-    id: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    api_addr: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    addr: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    incarnation: String,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    forming: bool,
-}
-
-fn encode_record(record: &LeaderRecord) -> io::Result<Vec<u8>> {
-    let record = record.clone();
-    let value = LeaderRecordJson {
-        id: record.id,
-        api_addr: record.api_addr,
-        addr: record.addr,
-        incarnation: record.incarnation,
-        forming: record.is_forming,
-    };
-    Ok(serde_json::to_vec(&value)?)
 }
 
 /// A key-value store: Consul or etcd.

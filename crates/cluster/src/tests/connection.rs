@@ -63,12 +63,11 @@ fn make_streaming_head(text: &str, continues: bool) -> PeerResponseKind {
 }
 
 async fn receive_chunks(mut call: PendingCall) -> service::read::BodyStream {
-    let mut start = with_timeout(call.wait_for_response()).await.unwrap();
-    let rest = start.take_remaining_frames();
+    let start = with_timeout(call.wait_for_response()).await.unwrap();
     let PeerResponseKind::Head(response_head) = start.kind else {
         panic!("expected a response head");
     };
-    call.into_chunks(response_head.fragment.unwrap(), rest)
+    call.into_chunks(response_head.fragment.unwrap(), start.rest)
 }
 
 #[tokio::test]

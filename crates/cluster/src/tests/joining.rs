@@ -10,7 +10,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::{TestNode, make_peer, start_cluster, wait_until, with_timeout};
-use crate::client::JoinSuccess;
 use crate::join::{self, JoinOptions};
 use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
@@ -30,7 +29,7 @@ async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error>
 }
 
 /// Sends `request` to `address` with the RPC client of `node`.
-async fn send_join(node: &TestNode, address: &str, request: &JoinRequest) -> Result<JoinSuccess, Error> {
+async fn send_join(node: &TestNode, address: &str, request: &JoinRequest) -> Result<String, Error> {
     let store_secret = |secret: &SecretRecord| node.bootstrap.store_secret(&node.node, secret);
     node.client.join(address, request, TEST_TIMEOUT, store_secret).await
 }
