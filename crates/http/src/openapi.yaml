@@ -261,6 +261,10 @@ paths:
           in: query
           description: The value of `tables` with which the ticket is valid for /db/changes.
           schema: { type: string }
+        - name: values
+          in: query
+          description: The value of `values` with which the ticket is valid for /db/changes.
+          schema: { type: boolean }
         - name: ttl
           in: query
           description: The ticket's lifetime, between 1s and 24h.

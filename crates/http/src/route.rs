@@ -166,6 +166,9 @@ pub async fn dispatch(
     let identity = match admitted {
         Ok(identity) => identity,
         Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
+        Err(AccessDenied::NoTicketKey) if changes::accepts_event_stream(&request) => {
+            return changes::make_reconnect_response();
+        }
         Err(denied) => return failure::access_denied(denied),
     };
     request.caller.identity = identity;

@@ -85,7 +85,12 @@ impl Service {
                 min_index: 0,
                 timeout: caller.timeout,
             };
-            node.confirm_read(linearizable_read).await?;
+            node.confirm_read(linearizable_read).await.map_err(|error| {
+                Error::new(
+                    FailureKind::Busy,
+                    format!("could not catch up with the leader: {error}; try again later"),
+                )
+            })?;
             if !is_known(&after) {
                 let message = format!(
                     "cannot resume the change feed after {after}: that position is from a different cluster, or from \

@@ -17,7 +17,7 @@ use memory::{OutputBuffer, Share};
 use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    AccessDenied, CallerIdentity, Credentials, Error, FailureKind, Permission, ResponseBody, Ticket, TruncatedBody,
+    AccessDenied, CallerIdentity, Credentials, Error, Permission, ResponseBody, Ticket, TruncatedBody, WriteOutcome,
 };
 use tokio::time::Instant;
 
@@ -41,6 +41,10 @@ pub const ROUTES: &[ApiRoute] = &[
 /// The lifetime of a ticket, unless the client sets `ttl`.
 const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
 const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// The parameters that the holder of a ticket cannot change, for a live query and for the change feed.
+const QUERY_SCOPE: &[&str] = &["q"];
+const FEED_SCOPE: &[&str] = &["tables", "values"];
 
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
@@ -127,7 +131,14 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
     let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
     };
-    let scope = ticket_scope(request, if request.params.has_flag("q") { "q" } else { "tables" });
+    let scope = ticket_scope(
+        request,
+        if request.params.has_flag("q") {
+            QUERY_SCOPE
+        } else {
+            FEED_SCOPE
+        },
+    );
     match request
         .service()
         .access()
@@ -150,29 +161,35 @@ pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
         .filter(|_| request.method == Method::GET)?
         .into_owned();
     let scope = match request.uri.path() {
-        "/db/changes" => ticket_scope(request, "tables"),
-        "/db/subscribe" => ticket_scope(request, "q"),
+        "/db/changes" => ticket_scope(request, FEED_SCOPE),
+        "/db/subscribe" => ticket_scope(request, QUERY_SCOPE),
         _ => return None,
     };
     Some(Ticket { text, scope })
 }
 
-/// Returns the scope that restricts a ticket to the request's value of the parameter `name`.
-fn ticket_scope(request: &ApiRequest, name: &str) -> String {
-    format!(
-        "{name}={}",
-        request.params.bytes(name).unwrap_or_default().escape_ascii()
-    )
+/// Returns the scope that restricts a ticket to the request's values of the parameters `names`.
+fn ticket_scope(request: &ApiRequest, names: &[&str]) -> String {
+    let value = |name: &str| {
+        request
+            .params
+            .bytes(name)
+            .unwrap_or_default()
+            .escape_ascii()
+            .to_string()
+    };
+    // The values are escaped, so they cannot contain the separator.
+    let pairs: Vec<String> = names.iter().map(|name| format!("{name}={}", value(name))).collect();
+    pairs.join("\n")
 }
 
 /// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
 /// browser's `EventSource` and the error is temporary, e.g. the node is starting or there is no leader.
 fn client_should_reconnect(request: &ApiRequest, error: &Error) -> bool {
-    use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
-    accepts_event_stream(request) && matches!(error.kind(), Busy | NoLeader | NotOpen | NotReady)
+    accepts_event_stream(request) && error.outcome() != WriteOutcome::Rejected
 }
 
-fn accepts_event_stream(request: &ApiRequest) -> bool {
+pub(crate) fn accepts_event_stream(request: &ApiRequest) -> bool {
     request
         .header(ACCEPT)
         .is_some_and(|accepted| accepted.contains(SSE_CONTENT_TYPE))
@@ -180,7 +197,7 @@ fn accepts_event_stream(request: &ApiRequest) -> bool {
 
 /// Responds with an event stream that ends immediately, which makes the browser reconnect. An error status would not
 /// work, because `EventSource` does not reconnect after an error status.
-fn make_reconnect_response() -> ApiResponse {
+pub(crate) fn make_reconnect_response() -> ApiResponse {
     ApiResponse {
         content_type: SSE_CONTENT_TYPE,
         payload: format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes().into(),

@@ -495,17 +495,22 @@ async fn ticket_opens_only_its_own_stream_on_any_node() {
         let issued = post_as_user(&leader, "reader:r", &format!("/db/ticket?{parameters}"), "").await;
         issued.json()["ticket"].as_str().unwrap().to_owned()
     };
-    let (for_query, for_feed) = (issue("q=SELECT+1").await, issue("tables=t").await);
+    let (for_query, for_feed) = (issue("q=SELECT+1").await, issue("tables=t&values=false").await);
     let mut live = JsonLineStream::open(&follower, &format!("/db/subscribe?q=SELECT%201&ticket={for_query}")).await;
     assert_eq!(live.next().await["rows"], serde_json::json!([[1]]));
-    JsonLineStream::open(&follower, &format!("/db/changes?tables=t&ticket={for_feed}")).await;
+    JsonLineStream::open(
+        &follower,
+        &format!("/db/changes?tables=t&values=false&ticket={for_feed}"),
+    )
+    .await;
     for (method, target, ticket) in [
         (Method::GET, "/db/subscribe?q=SELECT+2&", &for_query),
         (Method::POST, "/db/subscribe?q=SELECT+1&", &for_query),
         (Method::GET, "/db/query?q=SELECT+1&", &for_query),
         (Method::POST, "/db/ticket?q=SELECT+1&", &for_query),
         (Method::GET, "/db/changes?", &for_query),
-        (Method::GET, "/db/changes?", &for_feed),
+        (Method::GET, "/db/changes?values=false&", &for_feed),
+        (Method::GET, "/db/changes?tables=t&", &for_feed),
     ] {
         let rejected = follower
             .send(method, &format!("{target}ticket={ticket}"), &[], "")
