@@ -1,4 +1,4 @@
-//! Sends malicious SQL and connections to single nodes and clusters. A cgroup limits each node to 1 GiB of memory, so
+//! Sends malicious SQL and connections to single nodes and clusters. A cgroup limits the memory of each node, so
 //! these tests need root. The nodes must keep serving requests, and must be able to restart after `kill -9`.
 
 use std::fs;
@@ -13,9 +13,6 @@ use crate::server::{
     Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
 };
 
-/// The memory limit for each node: 1 GiB.
-const MEMORY_LIMIT_BYTES: &str = "1073741824";
-
 /// A cgroup that limits a node's memory. The cgroup is removed on drop, so drop it only after the node has exited.
 struct MemoryCgroup {
     path: PathBuf,
@@ -23,8 +20,8 @@ struct MemoryCgroup {
 }
 
 impl MemoryCgroup {
-    /// Creates a cgroup (v1 or v2) with a memory limit of [`MEMORY_LIMIT_BYTES`].
-    fn new(name: &str) -> Self {
+    /// Creates a cgroup (v1 or v2) with a memory limit of `megabytes` MiB.
+    fn new(name: &str, megabytes: u64) -> Self {
         let roots = [
             ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
             ("/sys/fs/cgroup", "memory.max"),
@@ -33,7 +30,7 @@ impl MemoryCgroup {
             let path = Path::new(root).join(format!("quorlite-test-{}-{name}", std::process::id()));
             fs::create_dir(&path).ok()?;
             let group = Self { path, limit };
-            fs::write(group.path.join(limit), MEMORY_LIMIT_BYTES).ok()?;
+            fs::write(group.path.join(limit), (megabytes << 20).to_string()).ok()?;
             Some(group)
         });
         group.unwrap_or_else(|| panic!("could not create a memory cgroup; run this test as root"))
@@ -176,7 +173,7 @@ async fn run_all_attacks(nodes: &[TestServer]) {
 /// Asserts that the restarted cluster still has its data and accepts writes.
 async fn assert_survives_attack(count: usize) {
     let groups: Vec<MemoryCgroup> = (1..=count)
-        .map(|number| MemoryCgroup::new(&format!("{count}-{number}")))
+        .map(|number| MemoryCgroup::new(&format!("{count}-{number}"), 1024))
         .collect();
     let temp_dirs: Vec<_> = (0..count).map(|_| temp_data_dir()).collect();
     let mut nodes: Vec<TestServer> = Vec::new();
@@ -222,7 +219,7 @@ async fn assert_survives_attack(count: usize) {
 
 #[tokio::test]
 async fn node_survives_responses_much_larger_than_their_values() {
-    let group = MemoryCgroup::new("responses");
+    let group = MemoryCgroup::new("responses", 256);
     let (_temp_dir, dir) = temp_data_dir();
     let node = TestServer::start_in_shell(
         &group.shell_command_to_enter(),
@@ -238,14 +235,14 @@ async fn node_survives_responses_much_larger_than_their_values() {
     )
     .await;
     // Each zero byte expands to six bytes in JSON.
-    let escaped = "SELECT CAST(zeroblob(60000000) AS TEXT)";
-    let returning = "INSERT INTO b VALUES(zeroblob(33000000)) RETURNING x";
+    let escaped = "SELECT CAST(zeroblob(15000000) AS TEXT)";
+    let returning = "INSERT INTO b VALUES(zeroblob(8000000)) RETURNING x";
     let mut names = vec!["INSERT INTO b VALUES(1)"];
-    names.extend(["SELECT * FROM c"; 2000]);
+    names.extend(["SELECT * FROM c"; 500]);
     let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
     let (no_memory, has_run) = ("more memory than this node has left", "the request was applied");
     for (path, body, expected) in [
-        ("/db/subscribe", json!([escaped]), no_memory),
+        ("/db/subscribe?timeout=10m", json!([escaped]), no_memory),
         ("/v2/pipeline", pipeline, no_memory),
         ("/", json!({"statements": [escaped]}), no_memory),
         ("/db/execute?pretty&blob_array", json!([returning]), has_run),
@@ -256,11 +253,11 @@ async fn node_survives_responses_much_larger_than_their_values() {
         ),
         (
             "/db/query",
-            json!(["SELECT json_extract('1', printf('%.*c', 50000000, 'x'))"]),
+            json!(["SELECT json_extract('1', printf('%.*c', 12000000, 'x'))"]),
             "xxx...\"",
         ),
-        ("/db/execute", json!(vec![";"; 600_000]), "is too large"),
-        ("/", json!({"statements": vec![";"; 2_000_000]}), no_memory),
+        ("/db/execute", json!(vec![";"; 150_000]), "is too large"),
+        ("/", json!({"statements": vec![";"; 500_000]}), no_memory),
     ] {
         let response = node.post(path, &body.to_string()).await.body;
         assert!(response.contains(expected), "{path}: {response:.300}");
@@ -270,9 +267,9 @@ async fn node_survives_responses_much_larger_than_their_values() {
 
     // The eight rows of the following query together exceed the node's share for results, so the server must wait
     // until the client has received one row before it produces the next.
-    execute_sql(&node, "UPDATE b SET x=zeroblob(30000000)").await;
+    execute_sql(&node, "UPDATE b SET x=zeroblob(7500000)").await;
     let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;
-    assert!(rows.len() > 8 * 40_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
+    assert!(rows.len() > 8 * 10_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
     let mut idle = Vec::new();
     let rejection = loop {
         let mut client = TcpStream::connect(&node.http).unwrap();
@@ -291,7 +288,7 @@ async fn node_survives_responses_much_larger_than_their_values() {
 
 #[tokio::test]
 async fn node_survives_a_large_schema() {
-    let group = MemoryCgroup::new("schema");
+    let group = MemoryCgroup::new("schema", 1024);
     let (_temp_dir, dir) = temp_data_dir();
     let enter = group.shell_command_to_enter();
     let node = TestServer::start_in_shell(&enter, &[], &dir, &[]).await;
