@@ -131,7 +131,7 @@ const VOTERS_MAX: usize = 3;
 const POISON_ONE_IN: u64 = 12;
 
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::LeaderRemoval`].
-const LEADER_REMOVAL_ONE_IN: u64 = 8;
+const LEADER_REMOVAL_ONE_IN: u64 = 4;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::StalledLeader`].
 const STALLED_LEADER_ONE_IN: u64 = 24;
 
