@@ -56,7 +56,10 @@ const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 /// Number of attempts without a response after which an operation that executes SQL is no longer resent.
 const NO_RESPONSES_MAX: u32 = 2;
 
-/// How often a node checks that the leader is still alive while a forwarded write runs past the request's timeout.
+/// A peer that is not the leader is considered failed if it does not respond to a probe within this time.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How often a node checks that a peer is still alive while it waits for the peer's response.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Stands in for an unlimited execution time where a deadline is required.
@@ -244,9 +247,7 @@ impl Service {
         route_error: RouteError,
     ) -> Result<Served<OperationResponse>, Error> {
         let mut retry = RetryState::new(backend, Instant::now() + caller.timeout);
-        if caller.non_leader_policy == NonLeaderPolicy::ForwardWithoutResend {
-            retry.no_responses = NO_RESPONSES_MAX - 1;
-        }
+        retry.is_resent_by_caller = caller.non_leader_policy == NonLeaderPolicy::ForwardWithoutResend;
         retry.record_leader_hint(&route_error);
         forwarded.credentials = caller.identity.credentials().cloned();
         let result = loop {
@@ -345,8 +346,8 @@ impl Service {
 }
 
 impl Backend {
-    /// Like [`Peers::forward`], but keeps waiting after `deadline` while `peer` may still be executing the operation's
-    /// SQL. The peer enforces the timeouts itself, so this only requires evidence that the peer is alive.
+    /// Like [`Peers::forward`], but the wait depends on whether `peer` is alive. It ends before `deadline` if the peer is
+    /// frozen or partitioned, and continues after `deadline` while the leader may still be executing the operation's SQL.
     async fn forward(
         &self,
         peer: &Peer,
@@ -355,16 +356,21 @@ impl Backend {
         deadline: Instant,
     ) -> Result<Result<OperationResponse, RouteError>, PeerError> {
         let operation = forwarded.operation.as_ref();
-        let Some(execution_time) = operation.and_then(|operation| operation.execution_time_max(&self.node)) else {
-            return self.peers.forward(peer, forwarded, attempts, deadline).await;
-        };
+        let execution_time = operation.and_then(|operation| operation.execution_time_max(&self.node));
+        let extended = deadline + execution_time.unwrap_or_default().min(EXECUTION_WAIT_MAX);
         let peer_failed = async {
-            tokio::time::sleep_until(deadline).await;
-            while self.node.leader().is_some_and(|leader| leader.id == peer.id) {
+            loop {
                 tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+                // Raft's heartbeats show that the leader is alive, and the leader enforces the timeouts itself. Any
+                // other peer, such as a former leader, must respond to a probe.
+                if self.node.leader().is_none_or(|leader| leader.id != peer.id) {
+                    let probe = self.peers.describe(&peer.address, 2 * PROBE_TIMEOUT);
+                    if Instant::now() >= deadline || tokio::time::timeout(PROBE_TIMEOUT, probe).await.is_err() {
+                        return;
+                    }
+                }
             }
         };
-        let extended = deadline + execution_time.min(EXECUTION_WAIT_MAX);
         tokio::select! {
             biased;
             result = self.peers.forward(peer, forwarded, attempts, extended) => result,
@@ -426,6 +432,8 @@ struct RetryState<'s> {
     attempts: u32,
     /// Number of those requests that got no response.
     no_responses: u32,
+    /// See [`NonLeaderPolicy::ForwardWithoutResend`].
+    is_resent_by_caller: bool,
     /// Whether the operation has been retried.
     has_retried: bool,
     /// The most recent connection error.
@@ -443,6 +451,7 @@ impl<'s> RetryState<'s> {
             transfer_deadline: None,
             attempts: 0,
             no_responses: 0,
+            is_resent_by_caller: false,
             has_retried: false,
             unreachable_error: None,
             no_response_error: None,
@@ -509,7 +518,9 @@ impl<'s> RetryState<'s> {
             Err(PeerError::NoResponse { address, cause }) => {
                 debug!(%address, %cause, "no response from leader");
                 self.no_responses += 1;
-                self.no_response_error = Some(if forwarded.operation.as_ref().is_some_and(Operation::is_read) {
+                // A caller that resends requests needs the unknown outcome even for a read, in order to count it.
+                let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
+                self.no_response_error = Some(if is_read && !self.is_resent_by_caller {
                     Error::new(
                         FailureKind::Rejected,
                         format!("no response from leader at {address}: {cause}"),
@@ -550,9 +561,10 @@ impl<'s> RetryState<'s> {
     async fn wait_before_retry(&mut self, forwarded: &ForwardedRequest) -> Result<(), Error> {
         let now = Instant::now();
         let is_safe = forwarded.operation.as_ref().is_some_and(|operation| {
-            let may_crash_leader = || operation.execution_time_max(&self.backend.node).is_some();
-            operation.retryability() == Retryability::Safe
-                && !(self.no_responses >= NO_RESPONSES_MAX && may_crash_leader())
+            let runs_sql =
+                matches!(operation, Operation::Query(_)) || operation.execution_time_max(&self.backend.node).is_some();
+            let may_resend_sql = !self.is_resent_by_caller && self.no_responses < NO_RESPONSES_MAX;
+            operation.retryability() == Retryability::Safe && (may_resend_sql || !runs_sql)
         });
         let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);
         if is_expired || (self.no_response_error.is_some() && !is_safe) {

@@ -117,12 +117,7 @@ impl PendingRequest {
     /// Returns the headers and the body for the next attempt.
     pub fn start_attempt(&mut self, retry: &Retry) -> (HeaderMap, reqwest::Body) {
         let mut headers = self.head.headers.clone();
-        if self.is_buffered
-            && matches!(
-                self.policy,
-                RetryPolicy::WithIdempotencyKey | RetryPolicy::WithPrivateKey
-            )
-        {
+        if self.is_buffered && self.policy != RetryPolicy::IfNoEffect {
             let attempt = match (retry.must_only_resolve(), retry.may_have_taken_effect()) {
                 (true, _) => "resolve",
                 (false, true) => "resend",

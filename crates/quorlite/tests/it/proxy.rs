@@ -156,6 +156,24 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     });
 }
 
+#[test]
+fn a_follower_stops_waiting_for_a_frozen_leader() {
+    let nodes = Node::start_cluster();
+    nodes[0].execute("CREATE TABLE t (n)");
+    let proxy = Proxy::start_for_cluster(nodes[1].port, "127.0.0.1:0", 3);
+    // The follower needs an open connection to the leader, on which its next request receives no response.
+    assert_eq!(
+        send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT).0,
+        200
+    );
+    send_signal(nodes[0].pid(), Signal::STOP);
+    let (status, response) = send_request(&proxy.address, "POST /v2/pipeline?timeout=1h", PIPELINE_INSERT);
+    assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    let count = "[\"SELECT count(*) FROM t\"]";
+    let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
+    assert!(response.contains("[[2]]"), "{response}");
+}
+
 /// The heads of the POST requests that a relay has received, in lower case.
 type RelayedRequests = Arc<Mutex<Vec<String>>>;
 
