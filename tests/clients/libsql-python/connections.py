@@ -63,8 +63,13 @@ class sqlalchemy:
         self.transaction = None
 
     def run(self, sql, args):
-        result = self.connection.exec_driver_sql(sql, args)
-        rows = [tuple(row) for row in result] if result.returns_rows else []
+        try:
+            result = self.connection.exec_driver_sql(sql, args)
+            rows = [tuple(row) for row in result] if result.returns_rows else []
+        except Exception:
+            if self.transaction is None:
+                self.connection.rollback()
+            raise
         if self.transaction is None:
             self.connection.commit()
         return rows
