@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use serde_json::json;
+use fake_bucket::{Object, TestBucket};
 
 use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
@@ -82,15 +82,17 @@ async fn restore_resumes_when_disk_space_is_freed() {
             .contains("error")
     );
     let content = source.get("/quorlite/hash").await.json()["hash"].clone();
-    std::fs::write(
-        source_dir.path().join("main.sqlite"),
-        source.download("/db/backup").await,
-    )
-    .unwrap();
+    let bucket = TestBucket::start().await;
+    let bytes = source.download("/db/backup").await.to_vec();
+    let metadata = Vec::new();
+    bucket.put("main.sqlite", Object { bytes, metadata });
     source.stop().await;
     let config = source_dir.path().join("restore.json");
-    let location = json!({"type": "file", "sub": {"dir": source_dir.path(), "name": "main.sqlite"}});
-    std::fs::write(&config, location.to_string()).unwrap();
+    let location = format!(
+        r#"{{"version": 1, "type": "s3", "sub": {}}}"#,
+        bucket.s3_sub_config("main.sqlite")
+    );
+    std::fs::write(&config, location).unwrap();
 
     let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let disk = temp_dir.path().display();
