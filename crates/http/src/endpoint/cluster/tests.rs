@@ -124,7 +124,7 @@ async fn endpoints_report_that_the_store_is_not_open() {
     }
     let tree: serde_json::Value = serde_json::from_str(&server.get("/status").await.body).unwrap();
     let keys: Vec<&String> = tree.as_object().unwrap().keys().collect();
-    assert_eq!(keys, ["build", "http", "node", "os", "runtime", "store"]);
+    assert_eq!(keys, ["build", "http", "memory", "node", "os", "runtime", "store"]);
     assert_eq!(tree["store"], serde_json::json!({"open": false}));
 }
 
