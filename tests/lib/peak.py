@@ -4,11 +4,12 @@ import threading
 
 
 class PeakMemory(threading.Thread):
-    """Records the peak resident memory of each node in KiB, from start() until end()."""
+    """Records the peak resident memory of each node in KiB, from start() until end(). See Node.resident_kib."""
 
-    def __init__(self, nodes):
+    def __init__(self, nodes, field="VmRSS"):
         super().__init__(daemon=True)
         self.nodes = nodes
+        self.field = field
         self.kib = {node.name: 0 for node in nodes}
         self.stopping = threading.Event()
 
@@ -16,7 +17,7 @@ class PeakMemory(threading.Thread):
         while not self.stopping.wait(0.1):
             for node in self.nodes:
                 if node.is_running():
-                    self.kib[node.name] = max(self.kib[node.name], node.resident_kib())
+                    self.kib[node.name] = max(self.kib[node.name], node.resident_kib(self.field))
 
     def end(self):
         self.stopping.set()
