@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  BenchOptions ──► prepare tables ──► open connections ──► run ──► drain the queue ──► verify rows ──► Report
-//!                                                            ├─ run: request scheduling and connections
+//!                                                            ├─ run: request scheduling
 //!                                                            ├─ workload: requests, keys and response validation
 //!                                                            └─ report: latencies and failures
 //! ```
@@ -14,6 +14,8 @@
 //! `quorlite bench` validates every measured response, e.g. its row count and the value returned by a point read, so
 //! that incorrect results do not count toward throughput. `rqbench` does not validate row counts or values.
 
+mod connection;
+mod options;
 mod report;
 mod run;
 mod workload;
@@ -22,15 +24,17 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
-use clap::builder::{ArgPredicate, RangedU64ValueParser};
-use clap::{ArgAction, CommandFactory as _, Parser, ValueEnum, value_parser};
-use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Credentials, Retry, RetryPolicy};
+use clap::{CommandFactory as _, Parser};
+use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Retry, RetryPolicy};
 
-use crate::arguments::{CredentialArguments, UsageError, allow_boolean_value, parse_duration, parse_endpoints};
-use crate::bench::report::{BenchFailure, Recorder, Report};
-use crate::bench::run::BenchConnection;
-use crate::bench::workload::{BenchWorkload, WorkloadGenerator};
+use crate::arguments::{allow_boolean_value, parse_endpoints};
+use crate::bench::connection::{BenchConnection, BenchFailure};
+use crate::bench::options::BenchWorkload;
+use crate::bench::report::{Recorder, Report};
+use crate::bench::workload::WorkloadGenerator;
 use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
+
+pub use crate::bench::options::BenchOptions;
 
 #[cfg(test)]
 mod tests;
@@ -187,154 +191,6 @@ fn setup_error(options: &BenchOptions, failure: BenchFailure) -> Error {
     Error::Setup {
         address: options.addresses.join(","),
         failure,
-    }
-}
-
-/// Read consistency level.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ConsistencyLevel {
-    /// Reads the local database without contacting the leader.
-    None,
-    /// Reads from a node that considers itself the leader.
-    Weak,
-    /// Reflects every write that was acknowledged before the read began.
-    Linearizable,
-    /// Sends the read through the Raft log, like a write.
-    Strong,
-    /// Lets the node choose the level: `weak` on a voter and `none` on a read replica.
-    Auto,
-}
-
-impl ConsistencyLevel {
-    /// Returns the request path for a query at this level.
-    pub fn query_path(self) -> &'static str {
-        match self {
-            ConsistencyLevel::None => "/db/query?level=none",
-            ConsistencyLevel::Weak => "/db/query?level=weak",
-            ConsistencyLevel::Linearizable => "/db/query?level=linearizable",
-            ConsistencyLevel::Strong => "/db/query?level=strong",
-            ConsistencyLevel::Auto => "/db/query?level=auto",
-        }
-    }
-
-    /// Returns the name of the level in the API.
-    pub fn name(self) -> &'static str {
-        match self {
-            ConsistencyLevel::None => "none",
-            ConsistencyLevel::Weak => "weak",
-            ConsistencyLevel::Linearizable => "linearizable",
-            ConsistencyLevel::Strong => "strong",
-            ConsistencyLevel::Auto => "auto",
-        }
-    }
-}
-
-/// When the measurement ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RunLength {
-    /// After a fixed time.
-    Time(Duration),
-    /// After a fixed number of requests.
-    Requests(u64),
-}
-
-/// Generate load and report throughput and latency.
-#[derive(Clone, Parser)]
-#[command(
-    args_override_self = true,
-    after_help = "Exit code: 0 on success; 1 after a failed request (without --keep-going), an incorrect response or a
-missing row; 2 for an invalid command line."
-)]
-pub struct BenchOptions {
-    /// The workload to run.
-    #[arg(value_name = "WORKLOAD")]
-    pub kind: BenchWorkload,
-    /// Node addresses; clients are distributed across them.
-    #[arg(short, long, value_name = "HOST:PORT,…", action = ArgAction::Set, value_delimiter = ',', default_value = "127.0.0.1:4001")]
-    pub addresses: Vec<String>,
-    /// Number of connections, each with one request in flight.
-    #[arg(short, long, value_name = "N", default_value = "1", value_parser = RangedU64ValueParser::<usize>::from(1..))]
-    pub clients: usize,
-    /// Duration of the measurement, e.g. 30s or 2m.
-    #[arg(short, long, default_value = "5s", value_parser = parse_duration)]
-    duration: Duration,
-    /// Measure N requests instead of running for a fixed duration.
-    #[arg(short = 'n', long, value_name = "N", conflicts_with = "duration", value_parser = value_parser!(u64).range(1..))]
-    requests: Option<u64>,
-    /// Send N requests per second regardless of latency (open loop).
-    #[arg(short, long, value_name = "N")]
-    pub rate: Option<f64>,
-    /// Warmup time before the measurement; with --requests, the default is no warmup.
-    #[arg(short, long, value_name = "DURATION", value_parser = parse_duration)]
-    #[arg(default_value = "500ms", default_value_if("requests", ArgPredicate::IsPresent, "0"))]
-    pub warmup: Duration,
-    /// Read consistency level.
-    #[arg(short, long, default_value = "weak")]
-    pub level: ConsistencyLevel,
-    /// Rows per request in the "bulk" workload.
-    #[arg(short, long, value_name = "N", default_value = "1000", value_parser = value_parser!(u64).range(1..))]
-    pub batch: u64,
-    /// Number of rows in the table that the "big" workload scans.
-    #[arg(long, value_name = "N", default_value = "10000", value_parser = value_parser!(u64).range(1..))]
-    pub rows: u64,
-    /// Number of rows in the table that the "read" and "mixed" workloads query.
-    #[arg(short, long, value_name = "N", default_value = "10000", value_parser = value_parser!(u64).range(1..))]
-    pub keys: u64,
-    /// Percentage of reads in the "mixed" workload.
-    #[arg(long = "reads", value_name = "PERCENT", default_value = "90", value_parser = value_parser!(u64).range(..=100))]
-    pub read_percent: u64,
-    /// Random seed for choosing the keys to read.
-    #[arg(long, value_name = "N", default_value = "1")]
-    pub seed: u64,
-    /// Request timeout; with --failover-trace, the default is 500ms.
-    // A long timeout reports a server stall as high latency rather than as an error. However, a client that is still
-    // waiting for a failed node cannot notice that the cluster has recovered.
-    #[arg(short, long, value_name = "DURATION", value_parser = parse_duration)]
-    #[arg(default_value = "30s", default_value_if("failover_trace", "true", "500ms"))]
-    pub timeout: Duration,
-    /// After the run, check that all acknowledged rows exist.
-    #[arg(long, conflicts_with = "setup")]
-    pub verify: bool,
-    /// Continue after a failed request, and switch to the next node if the current node is unavailable.
-    #[arg(long, default_value_if("failover_trace", "true", "true"))]
-    pub keep_going: bool,
-    /// Report the longest gap between acknowledged writes; implies --keep-going.
-    #[arg(long)]
-    pub failover_trace: bool,
-    /// Also report results for each 100 ms window.
-    #[arg(long)]
-    pub timeline: bool,
-    /// Do not create or fill the benchmark tables; they must already exist.
-    #[arg(long = "no-setup", action = ArgAction::SetFalse)]
-    pub setup: bool,
-    /// Print the report as JSON.
-    #[arg(short, long)]
-    pub json: bool,
-    #[command(flatten)]
-    credential_arguments: CredentialArguments,
-    /// The credentials, or `None` to connect anonymously.
-    #[arg(skip)]
-    pub credentials: Option<Credentials>,
-}
-
-impl BenchOptions {
-    /// Returns when the measurement ends.
-    pub fn length(&self) -> RunLength {
-        self.requests
-            .map_or(RunLength::Time(self.duration), RunLength::Requests)
-    }
-
-    fn validate(&self) -> Result<(), UsageError> {
-        let problem = if self.addresses.iter().any(|address| !address.contains(':')) {
-            "--addresses must be a comma-separated list of host:port"
-        } else if self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0) {
-            "--rate must be greater than 0"
-        } else if (self.verify || self.failover_trace) && !self.kind.has_writes() {
-            "--verify and --failover-trace require a workload that writes"
-        } else {
-            return Ok(());
-        };
-        Err(UsageError(problem.to_owned()))
     }
 }
 

@@ -1,13 +1,13 @@
 //! Records the latencies and failures of a run, and formats the results as a table or as JSON.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::bench::BenchOptions;
+use crate::bench::connection::BenchFailure;
+use crate::bench::options::BenchOptions;
 use crate::bench::workload::RowVerification;
 
 #[cfg(test)]
@@ -562,51 +562,4 @@ fn bucket_upper_bound(index: usize) -> u64 {
     let block = (index >> SUB_BUCKET_BITS).saturating_sub(1);
     let offset = index - (block << SUB_BUCKET_BITS);
     ((offset + 1) << block) - 1
-}
-
-/// Why a request failed. The report has one line for each kind of failure.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum BenchFailure {
-    /// The connection could not be established, so the request was not sent.
-    #[error("could not connect: {0}")]
-    Connect(String),
-    /// The connection closed before the response was complete.
-    #[error("connection lost: {0}")]
-    ConnectionLost(String),
-    /// The request timed out, and the connection was closed.
-    #[error("request timed out after {0:?}")]
-    Timeout(Duration),
-    /// The response has an HTTP status other than 200.
-    #[error("status {status}: {text}")]
-    Status {
-        /// HTTP status.
-        status: u16,
-        /// First line of the body.
-        text: String,
-    },
-    /// The JSON response has a top-level `error` field, which means that the whole request failed.
-    #[error("request failed: {0}")]
-    Request(String),
-    /// One of the results in the JSON response has an `error` field, which means that the corresponding statement
-    /// failed.
-    #[error("statement failed: {0}")]
-    Statement(String),
-    /// The response cannot be parsed, or reports success but has unexpected content.
-    #[error("incorrect response: {0}")]
-    Incorrect(String),
-}
-
-impl BenchFailure {
-    /// Returns the name under which failures of this kind are counted.
-    pub fn kind(&self) -> Cow<'static, str> {
-        match self {
-            BenchFailure::Connect(_) => "connect".into(),
-            BenchFailure::ConnectionLost(_) => "connection lost".into(),
-            BenchFailure::Timeout(_) => "timeout".into(),
-            BenchFailure::Status { status, .. } => format!("status {status}").into(),
-            BenchFailure::Request(_) => "request error".into(),
-            BenchFailure::Statement(_) => "statement error".into(),
-            BenchFailure::Incorrect(_) => "incorrect response".into(),
-        }
-    }
 }

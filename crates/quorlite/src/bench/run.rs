@@ -19,19 +19,17 @@
 //! the server.
 
 use std::cell::{Cell, RefCell};
-use std::future::Future;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use client::{Connection, TransportError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::bench::report::{BenchFailure, CompletedRequest, Recorder};
+use crate::bench::connection::{BenchFailure, BenchResponse, SendRequest};
+use crate::bench::options::{BenchOptions, RunLength};
+use crate::bench::report::{CompletedRequest, Recorder};
 use crate::bench::workload::{ExpectedResponse, WorkloadGenerator, WorkloadRequest, validate_response};
-use crate::bench::{BenchOptions, RunLength};
 
 #[cfg(test)]
 mod tests {
@@ -337,81 +335,5 @@ fn reduce_timer_slack() {
         // This call fails only if a sandbox blocks `prctl`. The measured latencies then include the default timer
         // slack.
         let _ = rustix::thread::set_current_timer_slack(slack_ns);
-    }
-}
-
-/// A POST request with a JSON body.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct BenchRequest {
-    /// Path and query string.
-    pub path: &'static str,
-    /// JSON text.
-    pub body: Vec<u8>,
-}
-
-/// A complete HTTP response. It borrows the connection's buffer until the next request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BenchResponse<'a> {
-    /// HTTP status.
-    pub status: u16,
-    /// The response body.
-    pub body: &'a [u8],
-}
-
-/// Sends requests to a node. Implemented by [`BenchConnection`] and by fake servers in tests.
-pub trait SendRequest {
-    /// Sends `request` and waits for the response.
-    fn call(&mut self, request: &BenchRequest) -> impl Future<Output = Result<BenchResponse<'_>, BenchFailure>>;
-
-    /// Returns the index of the node that will receive the next request.
-    fn node(&self) -> usize;
-}
-
-/// A connection with a request timeout. If a node is unavailable, the request fails, and the next request goes to the
-/// next node.
-pub struct BenchConnection {
-    connection: Connection,
-    timeout: Duration,
-    body: Bytes,
-}
-
-impl BenchConnection {
-    /// Creates a connection to the address at index `node`, modulo the number of addresses.
-    pub fn new(options: &BenchOptions, node: usize, timeout: Duration) -> BenchConnection {
-        BenchConnection {
-            connection: Connection::new(&options.addresses, node, options.credentials.as_ref()),
-            timeout,
-            body: Bytes::new(),
-        }
-    }
-}
-
-impl SendRequest for BenchConnection {
-    async fn call(&mut self, request: &BenchRequest) -> Result<BenchResponse<'_>, BenchFailure> {
-        // Release the previous response first, so that the connection can reuse its read buffer.
-        self.body = Bytes::new();
-        let sending = self
-            .connection
-            .post(request.path, Bytes::copy_from_slice(&request.body));
-        let received = match tokio::time::timeout(self.timeout, sending).await {
-            Ok(Ok(response)) => Ok(response),
-            Ok(Err(TransportError::Connect(reason))) => Err(BenchFailure::Connect(reason)),
-            Ok(Err(TransportError::ConnectionLost(reason))) => Err(BenchFailure::ConnectionLost(reason)),
-            Err(_) => Err(BenchFailure::Timeout(self.timeout)),
-        };
-        // A 5xx status may mean that this node has no leader.
-        if !received.as_ref().is_ok_and(|(status, _)| !status.is_server_error()) {
-            self.connection.fail_over();
-        }
-        let (status, body) = received?;
-        self.body = body;
-        Ok(BenchResponse {
-            status: status.as_u16(),
-            body: &self.body,
-        })
-    }
-
-    fn node(&self) -> usize {
-        self.connection.node()
     }
 }

@@ -1,6 +1,7 @@
 //! Tests command-line parsing.
 
 use super::*;
+use crate::bench::options::{ConsistencyLevel, RunLength};
 
 fn parse_options(line: &str) -> anyhow::Result<BenchOptions> {
     let options = BenchOptions::try_parse_from(["bench"].into_iter().chain(line.split_whitespace()))?;

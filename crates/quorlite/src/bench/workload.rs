@@ -12,55 +12,14 @@ use std::io::Write as _;
 use serde::Deserialize;
 use serde::de::{IgnoredAny, SeqAccess, Visitor};
 
-use crate::bench::report::BenchFailure;
-use crate::bench::run::{BenchRequest, SendRequest};
-use crate::bench::{BenchOptions, ConsistencyLevel};
+use crate::bench::connection::{BenchFailure, BenchRequest, SendRequest};
+use crate::bench::options::{BenchOptions, BenchWorkload, ConsistencyLevel};
 
 #[cfg(test)]
 mod tests {
     mod keys;
     mod requests;
     mod validation;
-}
-
-/// The type of workload.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum BenchWorkload {
-    /// Insert one row per request; each row is durable before it is acknowledged.
-    Write,
-    /// Insert many rows per request in one transaction (see --batch).
-    Bulk,
-    /// Insert one row per request through the write queue, then wait for the queue to drain.
-    Queued,
-    /// Read one row by a random key (see --keys and --level).
-    Read,
-    /// Read a whole five-column table (see --rows and --level).
-    Big,
-    /// Mix point reads with single-row inserts (see --reads).
-    Mixed,
-}
-
-impl BenchWorkload {
-    /// Returns the workload's name on the command line.
-    pub fn name(self) -> String {
-        format!("{self:?}").to_lowercase()
-    }
-
-    /// Returns whether the workload reads rows.
-    pub fn has_reads(self) -> bool {
-        match self {
-            BenchWorkload::Read | BenchWorkload::Big | BenchWorkload::Mixed => true,
-            BenchWorkload::Write | BenchWorkload::Bulk | BenchWorkload::Queued => false,
-        }
-    }
-
-    /// Returns whether the workload inserts rows.
-    pub fn has_writes(self) -> bool {
-        match self {
-            BenchWorkload::Write | BenchWorkload::Bulk | BenchWorkload::Queued | BenchWorkload::Mixed => true,
-            BenchWorkload::Read | BenchWorkload::Big => false,
-        }
-    }
 }
 
 /// A request that is ready to be sent.

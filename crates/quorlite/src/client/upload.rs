@@ -14,7 +14,7 @@ use futures_util::stream;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 
-use crate::client::ClientError;
+use crate::client::error::ClientError;
 
 const CHUNK_BYTES: usize = 256 * 1024;
 

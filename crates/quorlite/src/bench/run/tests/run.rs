@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::super::*;
+use crate::bench::connection::BenchRequest;
 use crate::bench::workload::value_for_key;
 
 /// Computes a fake server's response status and body.

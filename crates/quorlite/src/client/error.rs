@@ -1,0 +1,106 @@
+//! The error type of the shell and the administration commands.
+
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use client::{SettingsError, TransportError};
+use reqwest::StatusCode;
+
+/// An error from a request or a shell command. The messages are shown to users.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// The shell rejected the user's input, e.g. an invalid argument or an unknown command.
+    #[error("{0}")]
+    Usage(String),
+    /// All hosts are unreachable.
+    #[error("no host available to perform the request")]
+    NoHostAvailable,
+    /// A connection could not be established, and there was no other host to fail over to. The request was not sent.
+    #[error("{0}")]
+    Connect(String),
+    /// The connection was lost. A write may have taken effect.
+    #[error("{0}")]
+    ConnectionLost(String),
+    /// The timeout expired while the client was waiting for the response headers or for the next part of the body.
+    #[error("no response from the server within {0:?}")]
+    Timeout(Duration),
+    /// The user pressed Ctrl-C.
+    #[error("cancelled")]
+    Interrupted,
+    /// The credentials are wrong, or the user does not have the required permission.
+    #[error("unauthorized")]
+    Unauthorized,
+    /// The response has a status other than 200.
+    #[error("server responded with {status}: {body}")]
+    Status {
+        /// The HTTP status.
+        status: StatusCode,
+        /// The server's error message.
+        body: String,
+    },
+    /// The server reported an error in the response body, or a multi-step operation such as an import failed. Contains
+    /// the complete error message.
+    #[error("{0}")]
+    Request(String),
+    /// The response is not the expected JSON.
+    #[error("invalid response from the server: {0}")]
+    Json(serde_json::Error),
+    /// The `Location` header of a redirect is not a valid URL.
+    #[error("invalid redirect location {0:?}")]
+    InvalidRedirect(String),
+    /// A node's address or a redirect uses plain HTTP, although the user requested TLS.
+    #[error(
+        "{0}: request not sent because this URL is not https, although the connection options require TLS; \
+         configure the node to advertise its https address"
+    )]
+    Plaintext(String),
+    /// The redirect limit was exceeded.
+    #[error("too many redirects")]
+    TooManyRedirects,
+    /// A local file could not be read or written.
+    #[error("{}: {source}", path.display())]
+    File {
+        /// Path of the file.
+        path: PathBuf,
+        /// The I/O error.
+        source: io::Error,
+    },
+    /// The connection settings are unusable.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+    /// The output could not be written.
+    #[error("{0}")]
+    Output(io::Error),
+    /// The async runtime could not be started.
+    #[error("could not start the HTTP client's I/O thread: {0}")]
+    Runtime(io::Error),
+}
+
+impl ClientError {
+    /// Returns a function for `map_err` that attaches `path` to an I/O error.
+    pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> ClientError {
+        let path = path.into();
+        move |source| ClientError::File { path, source }
+    }
+}
+
+impl From<reqwest::Error> for ClientError {
+    fn from(error: reqwest::Error) -> ClientError {
+        match error.into() {
+            TransportError::Connect(reason) => ClientError::Connect(reason),
+            TransportError::ConnectionLost(reason) => ClientError::ConnectionLost(reason),
+        }
+    }
+}
+
+/// Extracts the `ClientError` from an `io::Error` that was returned by the `Read` implementation of
+/// [`StreamedResponse`]. Any other I/O error is assumed to come from writing the output.
+impl From<io::Error> for ClientError {
+    fn from(error: io::Error) -> ClientError {
+        match error.downcast::<ClientError>() {
+            Ok(failure) => failure,
+            Err(error) => ClientError::Output(error),
+        }
+    }
+}
