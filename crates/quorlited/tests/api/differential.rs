@@ -8,6 +8,7 @@
 
 mod client;
 mod generate;
+mod migration_tools;
 mod oracle;
 
 use std::fmt::Write as _;
@@ -194,18 +195,23 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
     assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
 }
 
-/// Like `sqlite3 -bail`, the shell stops at the first error and rolls back an open transaction. Each seed therefore
-/// runs many short scripts.
-#[tokio::test(flavor = "multi_thread")]
-async fn shell_scripts_behave_like_sqlite_scripts() {
-    let (temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start(&dir, &[]).await;
+/// Returns a command that runs `quorlite`.
+fn shell_command() -> Command {
     let shell = Path::new(env!("CARGO_BIN_EXE_quorlited")).with_file_name("quorlite");
     assert!(
         shell.exists(),
         "{} is missing: cargo build -p quorlite",
         shell.display()
     );
+    Command::new(shell)
+}
+
+/// Like `sqlite3 -bail`, the shell stops at the first error and rolls back an open transaction. Each seed therefore
+/// runs many short scripts.
+#[tokio::test(flavor = "multi_thread")]
+async fn shell_scripts_behave_like_sqlite_scripts() {
+    let (temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
     let path = temp_dir.path().join("script.sql");
     for seed in seeds() {
         let mut generator = Generator::new(seed);
@@ -215,7 +221,7 @@ async fn shell_scripts_behave_like_sqlite_scripts() {
             let (script, expected_rows, is_success) = generate_script(&mut generator, &mut oracle);
             write!(history, "-- next script\n{script}").unwrap();
             std::fs::write(&path, script).unwrap();
-            let mut command = Command::new(&shell);
+            let mut command = shell_command();
             command.args(["-H", &node.http, "--mode", "jsonl"]);
             let output = command.stdin(std::fs::File::open(&path).unwrap()).output().unwrap();
             let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());

@@ -163,7 +163,11 @@ impl Oracle {
         };
         let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
         let tables = schema.1.iter().filter(|row| row[1] == "table");
-        let queries = tables.map(|row| format!("SELECT * FROM {} ORDER BY 1, 2", row[0]));
+        let queries = tables.map(|row| {
+            let query = format!("SELECT * FROM {}", row[0]);
+            let last_key = self.observer.prepare(&query).unwrap().column_count().min(2);
+            format!("{query} ORDER BY 1, {last_key}")
+        });
         let mut content: Vec<_> = queries.chain(["PRAGMA user_version".to_owned()]).map(read).collect();
         content.insert(0, schema);
         content

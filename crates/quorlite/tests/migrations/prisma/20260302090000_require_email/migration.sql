@@ -1,9 +1,3 @@
-/*
-  Warnings:
-
-  - Made the column `email` on table `users` required. This step will fail if there are existing NULL values in that column.
-
-*/
 -- RedefineTables
 PRAGMA defer_foreign_keys=ON;
 PRAGMA foreign_keys=OFF;
