@@ -19,7 +19,8 @@ from cluster_link import single_node  # noqa: E402
 
 # Maps a regular expression for test names to the reason why these tests fail.
 KNOWN_FAILURES = {
-    r"^ComponentReflectionTest\.": "the setup creates a TEMP table, which the driver does not send to any server",
+    r"^ComponentReflectionTest\.test_\w*temp_table": "the driver rejects CREATE TEMP for every remote server with "
+    "'unsupported statement', and in Quorlite a TEMP table would not outlast its transaction",
 }
 
 
