@@ -8,6 +8,7 @@ import { encodeStatements, NumberLiteral } from "../src/api/sql";
 import { parseDurationSeconds, assessHealth, type ClusterState } from "../src/cluster/health";
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
+import { formatRows } from "../src/query/export";
 import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
 import { statementAt, isRead, splitStatements } from "../src/query/statements";
 import { computePoint } from "../src/cluster/points";
@@ -116,6 +117,14 @@ test("the health summary reports the most serious problem and its impact", () =>
   assert.match(summary(cluster(three, { disk: { free: 1e6, watermark: 64e6 } })), /writes are rejected/);
   const replica = member("r1", { voter: false });
   assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
+});
+
+test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", () => {
+  const row: Cell[] = [null, "", 7, "7", "007", true, "true", 9007199254740993n, Uint8Array.of(0, 255), "\\x00"];
+  const columns = row.map((_, i) => `c${i}`);
+  assert.equal(formatRows("csv", columns, [row]).split("\r\n")[1], ',"",7,"7",007,1,true,9007199254740993,\\x00ff,"\\x00"');
+  assert.equal(formatRows("csv", ["a"], [[null]]), "a\r\n\\N\r\n");
+  assert.equal(formatRows("json", ["a", "b", "c"], [[true, Uint8Array.of(0, 255), null]]), '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n');
 });
 
 test("a very short sampling interval reuses the previous rate", () => {

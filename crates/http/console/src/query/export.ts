@@ -1,8 +1,9 @@
-// Exports rows as CSV, JSON or Markdown.
+// Exports rows as CSV, JSON or Markdown. CSV and JSON use the notation of the shell's `.export` (output/export.rs), so that
+// `.import` can distinguish NULL, empty strings, numbers, text and BLOBs.
 
 import type { Cell } from "../api/rows";
 import { type Level, sendStatements, type Statement } from "../api/sql";
-import { cellPreview, cellText } from "../ui/cell";
+import { cellPreview, hex } from "../ui/cell";
 import { saveFile, showToast } from "../ui/copy";
 import { pluralize } from "../format";
 
@@ -11,12 +12,27 @@ export type Format = "csv" | "json" | "markdown";
 /** The number of rows that are formatted at a time. */
 const CHUNK_ROWS = 10_000;
 
-const csvField = (value: string): string => (/[",\r\n]/.test(value) ? `"${value.replaceAll('"', '""')}"` : value);
+const quote = (text: string): string => `"${text.replaceAll('"', '""')}"`;
 
-/** Encodes a value as JSON, keeping all digits of large integers. */
+const csvField = (text: string): string => (/^ |[",\r\n]/.test(text) ? quote(text) : text);
+
+/** Matches text that would be imported as NULL, a number or a BLOB unless it is quoted. */
+const AMBIGUOUS_TEXT = /^(|NA|N\/A|NULL|null|NaN|nan|\\N|\\x[\da-fA-F]*|-?(0|[1-9]\d*)(\.\d*)?([eE][+-]?\d+)?)$/;
+
+/** Formats a number as SQLite stores it. The API returns a boolean for 0 and 1 in a BOOLEAN column. */
+const numberText = (cell: number | bigint | boolean): string => String(typeof cell === "boolean" ? Number(cell) : cell);
+
+function csvValue(cell: Cell, columnCount: number): string {
+  // CSV readers skip empty lines.
+  if (cell === null) return columnCount === 1 ? "\\N" : "";
+  if (cell instanceof Uint8Array) return `\\x${hex(cell)}`;
+  if (typeof cell !== "string") return numberText(cell);
+  return AMBIGUOUS_TEXT.test(cell) ? quote(cell) : csvField(cell);
+}
+
 function jsonValue(cell: Cell): string {
-  if (typeof cell === "bigint") return cell.toString();
-  return JSON.stringify(cell instanceof Uint8Array ? cellText(cell) : cell);
+  if (cell instanceof Uint8Array) return `{"$blob":"${hex(cell)}"}`;
+  return cell === null || typeof cell === "string" ? JSON.stringify(cell) : numberText(cell);
 }
 
 const HEADERS: Record<Format, (columns: string[]) => string> = {
@@ -26,7 +42,7 @@ const HEADERS: Record<Format, (columns: string[]) => string> = {
 };
 
 function formatRow(format: Format, columns: string[], row: Cell[], isFirst: boolean): string {
-  if (format === "csv") return `${row.map((cell) => csvField(cellText(cell))).join()}\r\n`;
+  if (format === "csv") return `${row.map((cell) => csvValue(cell, row.length)).join()}\r\n`;
   if (format === "markdown") return `| ${row.map((cell) => cellPreview(cell).replaceAll("|", "\\|")).join(" | ")} |\n`;
   return `${isFirst ? "" : ",\n"}{${row.map((cell, i) => `${JSON.stringify(columns[i])}:${jsonValue(cell)}`).join()}}`;
 }
