@@ -28,9 +28,10 @@ pub enum ClientError {
     /// The user pressed Ctrl-C.
     #[error("cancelled")]
     Interrupted,
-    /// The credentials are wrong, or the user does not have the required permission.
-    #[error("unauthorized")]
-    Unauthorized,
+    /// The credentials are wrong, or the user does not have the required permission. Contains the server's explanation,
+    /// which is empty for wrong credentials.
+    #[error("unauthorized{}{}", if .0.is_empty() { "" } else { ": " }, .0)]
+    Unauthorized(String),
     /// The response has a status other than 200.
     #[error("server responded with {status}: {body}")]
     Status {

@@ -380,14 +380,14 @@ impl<'c> StreamedResponse<'c> {
     pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
             StatusCode::OK => Ok(self),
-            StatusCode::UNAUTHORIZED => Err(ClientError::Unauthorized),
             status => {
                 let mut body = Vec::new();
                 // Ignore read errors, because a partial message is still useful.
                 let _ = self.take(ERROR_BYTES_MAX).read_to_end(&mut body);
-                Err(ClientError::Status {
-                    status,
-                    body: String::from_utf8_lossy(&body).trim().to_owned(),
+                let body = String::from_utf8_lossy(&body).trim().to_owned();
+                Err(match status {
+                    StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
+                    _ => ClientError::Status { status, body },
                 })
             }
         }
