@@ -47,7 +47,7 @@ fn run_script(mut shell: Command, script: impl AsRef<[u8]>) -> (i32, String, Str
 fn query_user_ids(node: &Node) -> String {
     node.execute("SELECT group_concat(id, ' ') AS ids FROM User")
         .replace("ids\n", "")
-        .replace('\n', "")
+        .replace(['\n', '"'], "")
 }
 
 #[test]

@@ -144,7 +144,7 @@ fn commit_is_atomic() {
     assert_eq!(run(&["-e", "BEGIN; DELETE FROM account", "-e", "SELECT 1"]), Some(1));
     assert_eq!(query_balances(&node), "30,70");
     assert_eq!(run(&["-e", "BEGIN; DELETE FROM account", "-e", "COMMIT"]), Some(0));
-    assert_eq!(query_balances(&node), "");
+    assert_eq!(node.execute("SELECT count(*) AS n FROM account"), "n\n0\n");
 }
 
 #[test]
