@@ -154,7 +154,9 @@ impl Checkpoints {
         let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {
             self.reset();
-        } else if frames - self.last_frames > self.file_frames_max() {
+            self.last_frames = 0;
+        }
+        if frames - self.last_frames > self.file_frames_max() {
             // One large write is tolerated, but a transaction must not pin a series of them.
             if self.last_frames >= growth_frames_max {
                 self.abort_forks();

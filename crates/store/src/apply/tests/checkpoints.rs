@@ -112,6 +112,15 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
     run_maintenance(&mut fixture);
     assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
 
+    // The WAL also restarts if a smaller write directly follows the checkpoint of a larger one.
+    fixture.execute("INSERT INTO t VALUES(zeroblob(4000000))");
+    fixture.applier().database_mut().checkpoints.wait_for_backfill();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    let _after_two_writes = forks.open(&ForkOptions::default()).unwrap();
+    run_maintenance(&mut fixture);
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
+
     for (count, bytes) in [(3, 2_000_000), (20, 100_000)] {
         let _blocking = forks.open(&ForkOptions::default()).unwrap();
         for _ in 0..count {
