@@ -320,6 +320,8 @@ impl<'r> Session<'r> {
         };
         context.counters = last.counters.unwrap_or(context.counters);
         match self.state.transaction {
+            // The statements of a transaction that an earlier attempt has committed are not run again.
+            Some(_) if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) => {}
             Some(_) => self.state.has_temp_table = last.has_temp_table,
             None => self.state.has_lost_temp_table |= last.has_temp_table,
         }
@@ -410,7 +412,7 @@ impl<'r> Session<'r> {
             return Ok(committed_earlier());
         }
         let served = ran.inspect_err(|error| match error.kind() {
-            FailureKind::TransactionCommitted => self.state.set_transaction(None),
+            FailureKind::TransactionCommitted => self.state.end_committed_transaction(),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
             _ => {}
         })?;
@@ -433,7 +435,7 @@ impl<'r> Session<'r> {
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
         if let Some(keyed) = self.keyed.as_mut().filter(|_| !self.state.is_aborted) {
             if keyed.is_committed {
-                self.state.set_transaction(None);
+                self.state.end_committed_transaction();
                 return Ok(succeeded(0, None));
             }
             // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
@@ -446,12 +448,13 @@ impl<'r> Session<'r> {
         } else {
             self.service.commit(self.caller, token).await
         };
-        let outcome = committed.as_ref().map_err(Error::kind);
-        let may_be_committed = matches!(outcome, Ok(_) | Err(FailureKind::Unknown));
-        self.state.has_lost_temp_table |= self.state.has_temp_table && may_be_committed;
-        match outcome {
+        match committed.as_ref().map_err(Error::kind) {
             Err(FailureKind::Rejected | FailureKind::Unauthorized) => {}
-            Ok(_) => self.state.set_transaction(None),
+            Ok(_) => self.state.end_committed_transaction(),
+            Err(FailureKind::Unknown) => {
+                self.state.end_committed_transaction();
+                self.state.failed_commit = Some(token);
+            }
             Err(_) => {
                 self.state.set_transaction(None);
                 self.state.failed_commit = Some(token);

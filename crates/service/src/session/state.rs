@@ -84,6 +84,12 @@ impl SessionState {
         }
     }
 
+    /// Returns the session to autocommit mode after its transaction has committed, or may have committed.
+    pub(super) fn end_committed_transaction(&mut self) {
+        self.has_lost_temp_table |= self.has_temp_table;
+        self.set_transaction(None);
+    }
+
     /// Returns whether running queries is certain to leave this state unchanged.
     pub fn is_unchanged_by_queries(&self) -> bool {
         self.transaction.is_none() && self.failed_commit.is_none()
