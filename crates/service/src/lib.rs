@@ -51,7 +51,7 @@ use crate::counters::{BackupStatus, ClusterSearchStatus, RequestMetrics, Service
 use crate::queue::{QueueFlusher, QueuedRequest, WriteQueue};
 use crate::read::Reads;
 use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
-use crate::transaction::Sessions;
+use crate::transaction::Transactions;
 use crate::transfer::LogArchiveReader;
 
 pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
@@ -115,7 +115,7 @@ pub(crate) struct ServiceInner {
     pub auto_backup: BackupStatus,
     pub cdc: CdcStatus,
     pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
-    pub sessions: Sessions,
+    pub transactions: Transactions,
     /// Whether a restore from backup is pending; see [`Service::set_restoring`].
     is_restoring: AtomicBool,
     cluster_search: ClusterSearchStatus,
@@ -142,7 +142,7 @@ impl Service {
             auto_backup: BackupStatus::default(),
             cdc: CdcStatus::default(),
             log_archive: OnceLock::new(),
-            sessions: Sessions::default(),
+            transactions: Transactions::default(),
             is_restoring: AtomicBool::new(false),
             cluster_search: ClusterSearchStatus::default(),
             queue_rx: Mutex::new(Some(queue_rx)),

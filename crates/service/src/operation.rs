@@ -23,7 +23,7 @@ use tracing::info;
 use crate::error::{Error, FailureKind};
 use crate::read::ResponseBody;
 use crate::route::RouteError;
-use crate::transaction::{BeginTransaction, EndTransaction, SessionMode, TransactionReply, TransactionStatements};
+use crate::transaction::{BeginTransaction, EndTransaction, TransactionMode, TransactionReply, TransactionStatements};
 use crate::transfer;
 
 /// An operation as it is forwarded to the leader.
@@ -411,8 +411,8 @@ impl Operation {
                 ReadLevel::Weak | ReadLevel::Strong => RunsOn::Leader,
             },
             Self::Begin(begin) => match begin.mode() {
-                SessionMode::Read | SessionMode::Concurrent => RunsOn::AnyNode,
-                SessionMode::Deferred | SessionMode::Write => RunsOn::Leader,
+                TransactionMode::Read | TransactionMode::Concurrent => RunsOn::AnyNode,
+                TransactionMode::Deferred | TransactionMode::Write => RunsOn::Leader,
             },
             Self::Transact(statements) => RunsOn::Node(NodeId(statements.token.node)),
             Self::End(end) => RunsOn::Node(NodeId(end.token.node)),

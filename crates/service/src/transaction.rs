@@ -38,7 +38,7 @@ use command::rows::RowEncoder;
 use common::duration;
 use net::BoxFuture;
 use store::error::WriteOutcome;
-use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};
+use store::node::transaction::{CommitOutcome, InteractiveTransaction};
 use tokio::time::Instant;
 use tracing::debug;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -47,6 +47,8 @@ use crate::error::{Error, FailureKind};
 use crate::operation::{Operation, OperationResponse};
 use crate::route::RouteError;
 use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize};
+
+pub use store::node::transaction::TransactionMode;
 
 #[cfg(test)]
 mod tests;
@@ -135,68 +137,11 @@ impl FromStr for TransactionToken {
     }
 }
 
-/// The mode requested at BEGIN. The discriminants are part of the wire format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
-#[repr(i32)]
-pub enum SessionMode {
-    /// `BEGIN`: acquires the write lock at the first write.
-    Deferred = 0,
-    /// `BEGIN IMMEDIATE`: acquires the write lock immediately, so COMMIT does not fail with a conflict unless the
-    /// transaction loses the lock.
-    Write = 1,
-    /// `BEGIN CONCURRENT`: never waits for the write lock. COMMIT may fail with a conflict.
-    Concurrent = 2,
-    /// `BEGIN READONLY`: a read-only transaction.
-    Read = 3,
-}
-
-impl SessionMode {
-    /// Parses the name that the API uses for a mode.
-    pub fn from_name(name: &str) -> Option<Self> {
-        match name {
-            "deferred" => Some(Self::Deferred),
-            "write" => Some(Self::Write),
-            "concurrent" => Some(Self::Concurrent),
-            "read" => Some(Self::Read),
-            _ => None,
-        }
-    }
-
-    fn required_permission(self) -> Permission {
-        match self {
-            Self::Read => Permission::Query,
-            Self::Deferred | Self::Write | Self::Concurrent => Permission::Request,
-        }
-    }
-}
-
-impl From<sql::BeginMode> for SessionMode {
-    fn from(mode: sql::BeginMode) -> Self {
-        match mode {
-            sql::BeginMode::Deferred => Self::Deferred,
-            sql::BeginMode::Immediate => Self::Write,
-            sql::BeginMode::Concurrent => Self::Concurrent,
-            sql::BeginMode::ReadOnly => Self::Read,
-        }
-    }
-}
-
-impl From<SessionMode> for transaction::TransactionMode {
-    fn from(mode: SessionMode) -> Self {
-        match mode {
-            SessionMode::Deferred => Self::Deferred,
-            SessionMode::Write => Self::Write,
-            SessionMode::Concurrent => Self::Concurrent,
-            SessionMode::Read => Self::Read,
-        }
-    }
-}
-
 /// A request to begin a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct BeginTransaction {
     /// The transaction mode.
-    #[prost(enumeration = "SessionMode", tag = "1")]
+    #[prost(enumeration = "TransactionMode", tag = "1")]
     pub mode: i32,
     /// The initial values of `last_insert_rowid()`, `changes()` and `total_changes()`. If absent, they start at zero,
     /// as on a new connection.
@@ -210,7 +155,7 @@ pub struct BeginTransaction {
 impl BeginTransaction {
     /// Creates a request for a transaction in which `last_insert_rowid()`, `changes()` and `total_changes()` start at
     /// zero, and which uses the cluster's foreign key setting.
-    pub fn new(mode: SessionMode) -> Self {
+    pub fn new(mode: TransactionMode) -> Self {
         Self {
             mode: mode.into(),
             counters: None,
@@ -219,7 +164,10 @@ impl BeginTransaction {
     }
 
     pub(crate) fn required_permission(self) -> Permission {
-        self.mode().required_permission()
+        match self.mode() {
+            TransactionMode::Read => Permission::Query,
+            TransactionMode::Deferred | TransactionMode::Write | TransactionMode::Concurrent => Permission::Request,
+        }
     }
 }
 
@@ -288,18 +236,18 @@ pub struct TransactionReply {
 
 /// A node's open transactions, and the outcomes of recently finished transactions.
 #[derive(Default)]
-pub struct Sessions {
-    state: Mutex<SessionTable>,
+pub struct Transactions {
+    state: Mutex<TransactionTable>,
     /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
     /// [`TransactionCounts`].
     counts: [AtomicU64; 4],
 }
 
 #[derive(Default)]
-struct SessionTable {
+struct TransactionTable {
     /// The open transactions by ID. The map is ordered so that transactions expire in a deterministic order in the
     /// simulator.
-    open: BTreeMap<u128, Arc<Session>>,
+    open: BTreeMap<u128, Arc<OpenTransaction>>,
     /// Whether the task that expires idle transactions is running.
     has_expiry_task: bool,
     ended: HashMap<u128, TransactionEnd>,
@@ -308,7 +256,7 @@ struct SessionTable {
 }
 
 /// An open transaction and the time of its last use.
-struct Session {
+struct OpenTransaction {
     /// `None` once the transaction has ended. Locked for the duration of each request.
     transaction: tokio::sync::Mutex<Option<InteractiveTransaction>>,
     last_used: Mutex<Instant>,
@@ -367,7 +315,7 @@ fn conflict_error() -> Error {
     Error::new(FailureKind::TransactionConflict, text)
 }
 
-impl Sessions {
+impl Transactions {
     /// Returns the statistics for `/metrics`.
     pub fn counts(&self) -> TransactionCounts {
         let [committed, rolled_back, conflicts, aborted] = &self.counts;
@@ -381,16 +329,16 @@ impl Sessions {
     }
 
     /// Locks the table. Nothing panics under this lock, so the data is valid even if the lock is poisoned.
-    fn lock_table(&self) -> MutexGuard<'_, SessionTable> {
+    fn lock_table(&self) -> MutexGuard<'_, TransactionTable> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the open transaction with this ID. If the transaction is not open, the error contains its cached
     /// outcome, or `None` if this process does not know the ID.
-    fn find(&self, id: u128) -> Result<Arc<Session>, Option<TransactionEnd>> {
+    fn find(&self, id: u128) -> Result<Arc<OpenTransaction>, Option<TransactionEnd>> {
         let table = self.lock_table();
         match table.open.get(&id) {
-            Some(session) => Ok(Arc::clone(session)),
+            Some(open) => Ok(Arc::clone(open)),
             None => Err(table.ended.get(&id).cloned()),
         }
     }
@@ -429,13 +377,13 @@ impl Sessions {
 
     /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
     fn insert(&self, id: u128, transaction: InteractiveTransaction) -> bool {
-        let session = Session {
+        let open = OpenTransaction {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
             last_number: AtomicU64::new(0),
         };
         let mut table = self.lock_table();
-        table.open.insert(id, Arc::new(session));
+        table.open.insert(id, Arc::new(open));
         !mem::replace(&mut table.has_expiry_task, true)
     }
 
@@ -445,20 +393,16 @@ impl Sessions {
         let open: Vec<_> = {
             let mut table = self.lock_table();
             table.has_expiry_task = !table.open.is_empty();
-            table
-                .open
-                .iter()
-                .map(|(id, session)| (*id, Arc::clone(session)))
-                .collect()
+            table.open.iter().map(|(id, open)| (*id, Arc::clone(open))).collect()
         };
-        let next_checks = open.into_iter().map(|(id, session)| {
-            let remaining = idle_timeout.saturating_sub(session.idle_time());
+        let next_checks = open.into_iter().map(|(id, open)| {
+            let remaining = idle_timeout.saturating_sub(open.idle_time());
             if !remaining.is_zero() {
                 return remaining;
             }
             // Abort the transaction only if its mutex is free. If the mutex is locked, a long request is still running,
             // so the transaction is not idle.
-            if let Ok(mut transaction) = session.transaction.try_lock() {
+            if let Ok(mut transaction) = open.transaction.try_lock() {
                 transaction.take();
                 let reason = format!("it was idle for {}", duration::format_duration(idle_timeout));
                 self.record_end(id, TransactionEnd::Failed(aborted_error(&reason)));
@@ -469,7 +413,7 @@ impl Sessions {
     }
 }
 
-impl Session {
+impl OpenTransaction {
     fn reset_idle_timer(&self) {
         *self.last_used.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }
@@ -486,14 +430,14 @@ async fn expire_idle_transactions(service: Weak<ServiceInner>, idle_timeout: Dur
         tokio::time::sleep(delay).await;
         next_check = service
             .upgrade()
-            .and_then(|inner| inner.sessions.abort_idle_transactions(idle_timeout));
+            .and_then(|inner| inner.transactions.abort_idle_transactions(idle_timeout));
     }
 }
 
 impl Service {
     /// Returns this node's transactions.
-    pub fn sessions(&self) -> &Sessions {
-        &self.0.sessions
+    pub fn transactions(&self) -> &Transactions {
+        &self.0.transactions
     }
 
     /// Begins a transaction and returns its token in the reply.
@@ -690,7 +634,7 @@ impl Service {
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
         let node = &backend.node;
-        if !self.0.sessions.has_capacity(caller, node.transactions_max()) {
+        if !self.0.transactions.has_capacity(caller, node.transactions_max()) {
             return Err(Error::new(
                 FailureKind::Busy,
                 "too many transactions are open on this node; try again later",
@@ -698,9 +642,7 @@ impl Service {
             .into());
         }
         let counters = begin.counters.unwrap_or_default();
-        let mut transaction = node
-            .begin_transaction(begin.mode().into(), counters, caller.timeout)
-            .await?;
+        let mut transaction = node.begin_transaction(begin.mode(), counters, caller.timeout).await?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
@@ -711,10 +653,10 @@ impl Service {
             high,
             low: user_tag(caller, high) << 32
                 | (low << 1 & u64::from(u32::MAX))
-                | u64::from(begin.mode() == SessionMode::Read),
+                | u64::from(begin.mode() == TransactionMode::Read),
             since_index: node.applied(),
         };
-        if self.0.sessions.insert(token.id(), transaction) {
+        if self.0.transactions.insert(token.id(), transaction) {
             let idle_timeout = self.0.options.transaction_idle_timeout;
             tokio::spawn(expire_idle_transactions(Arc::downgrade(&self.0), idle_timeout));
         }
@@ -732,13 +674,13 @@ impl Service {
         request: &TransactionStatements,
     ) -> Result<TransactionReply, Error> {
         let id = request.token.id();
-        let session = self.0.sessions.find(id).map_err(not_open_error)?;
-        let mut guard = lock_transaction(&session, caller).await?;
+        let open = self.0.transactions.find(id).map_err(not_open_error)?;
+        let mut guard = lock_transaction(&open, caller).await?;
         let Some(transaction) = guard.as_mut() else {
-            return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
+            return Err(not_open_error(self.0.transactions.find(id).err().flatten()));
         };
         let mut reply = TransactionReply::default();
-        let last_number = session.last_number.fetch_max(request.number, Ordering::Relaxed);
+        let last_number = open.last_number.fetch_max(request.number, Ordering::Relaxed);
         let ran = match &request.describe {
             _ if (1..=last_number).contains(&request.number) => Err(aborted_error(
                 "the response to one of its statements was lost, so it was aborted and had no effect",
@@ -756,7 +698,7 @@ impl Service {
                 results.map(|results| reply.results = results)
             }
         };
-        session.reset_idle_timer();
+        open.reset_idle_timer();
         reply.counters = Some(transaction.counters());
         let end_error = match (&ran, transaction.abort_reason()) {
             (Err(error), _) if is_rolled_back(error) => error.clone(),
@@ -771,7 +713,7 @@ impl Service {
         };
         guard.take();
         self.0
-            .sessions
+            .transactions
             .record_end(id, TransactionEnd::Failed(end_error.clone()));
         ran.map(|()| reply).map_err(|_| end_error)
     }
@@ -788,15 +730,15 @@ impl Service {
 
     async fn commit_locally_inner(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         let id = token.id();
-        let session = match self.0.sessions.find(id) {
-            Ok(session) => session,
+        let open = match self.0.transactions.find(id) {
+            Ok(open) => open,
             Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_reply(index)),
             Err(Some(end)) => return Err(end.into_error()),
             // This process has no record of the transaction, e.g. because the node has restarted. Determine the outcome
             // by appending an abort entry to the log.
             Err(None) => return self.resolve_outcome(caller, token).await,
         };
-        let mut guard = lock_transaction(&session, caller).await?;
+        let mut guard = lock_transaction(&open, caller).await?;
         let Some(transaction) = guard.as_mut() else {
             // Another request ended the transaction while this one waited for the lock. Look up the outcome again.
             drop(guard);
@@ -820,7 +762,7 @@ impl Service {
                 .map(|reply| CommitOutcome::Committed(reply.index));
         }
         if let Ok(CommitOutcome::ForeignKeyViolation(error)) = outcome {
-            session.reset_idle_timer();
+            open.reset_idle_timer();
             return Err(error.into());
         }
         let reply = match outcome.and_then(commit_outcome_to_reply) {
@@ -835,13 +777,13 @@ impl Service {
                 // Do not cache an unknown outcome. A retry of the COMMIT must determine the outcome again by appending
                 // an abort entry to the log.
                 guard.take();
-                self.0.sessions.lock_table().open.remove(&id);
+                self.0.transactions.lock_table().open.remove(&id);
                 return reply;
             }
             Err(error) => TransactionEnd::Failed(error.clone()),
         };
         guard.take();
-        self.0.sessions.record_end(id, end);
+        self.0.transactions.record_end(id, end);
         reply.map(|reply| TransactionReply {
             counters: Some(counters),
             ..reply
@@ -850,19 +792,19 @@ impl Service {
 
     async fn rollback_locally(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         let id = token.id();
-        let end = match self.0.sessions.find(id) {
-            Ok(session) => {
+        let end = match self.0.transactions.find(id) {
+            Ok(open) => {
                 // Wait for any request in progress, which may be a COMMIT.
-                if let Some(transaction) = session.transaction.lock().await.take() {
+                if let Some(transaction) = open.transaction.lock().await.take() {
                     let counters = Some(transaction.counters());
                     transaction.rollback();
-                    self.0.sessions.record_end(id, TransactionEnd::RolledBack);
+                    self.0.transactions.record_end(id, TransactionEnd::RolledBack);
                     return Ok(TransactionReply {
                         counters,
                         ..TransactionReply::default()
                     });
                 }
-                self.0.sessions.find(id).err().flatten()
+                self.0.transactions.find(id).err().flatten()
             }
             Err(end) => end,
         };
@@ -934,13 +876,13 @@ fn forwarding_caller(caller: &Caller) -> Caller {
     }
 }
 
-/// Locks the session's transaction, waiting for any other request that is using it.
+/// Locks the transaction, waiting for any other request that is using it.
 async fn lock_transaction<'s>(
-    session: &'s Session,
+    open: &'s OpenTransaction,
     caller: &Caller,
 ) -> Result<tokio::sync::MutexGuard<'s, Option<InteractiveTransaction>>, Error> {
-    session.reset_idle_timer();
-    let locked = tokio::time::timeout(caller.timeout, session.transaction.lock()).await;
+    open.reset_idle_timer();
+    let locked = tokio::time::timeout(caller.timeout, open.transaction.lock()).await;
     locked.map_err(|_| {
         Error::new(
             FailureKind::Busy,

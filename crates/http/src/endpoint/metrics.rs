@@ -209,7 +209,7 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
 }
 
 fn write_transaction_metrics(page: &mut MetricsPage, service: &Service) {
-    let transactions = service.sessions().counts();
+    let transactions = service.transactions().counts();
     page.write_unlabeled(
         "quorlite_transactions_open",
         MetricType::Gauge,

@@ -17,7 +17,7 @@ use hyper::StatusCode;
 use hyper::header::{HeaderName, HeaderValue};
 use serde::Deserialize;
 use service::session::SessionState;
-use service::transaction::{BeginTransaction, SessionMode, TransactionToken};
+use service::transaction::{BeginTransaction, TransactionMode, TransactionToken};
 use service::{Error, FailureKind, Permission};
 
 use crate::endpoint::PathMatch::Exactly;
@@ -64,7 +64,13 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
         body => serde_json::from_slice(body).ok(),
     };
     let begin = options.and_then(|options| {
-        let mode = SessionMode::from_name(options.mode.as_deref().unwrap_or("deferred"))?;
+        let mode = match options.mode.as_deref() {
+            None | Some("deferred") => TransactionMode::Deferred,
+            Some("write") => TransactionMode::Write,
+            Some("concurrent") => TransactionMode::Concurrent,
+            Some("read") => TransactionMode::Read,
+            Some(_) => return None,
+        };
         Some(BeginTransaction {
             foreign_keys: options.foreign_keys,
             ..BeginTransaction::new(mode)

@@ -33,7 +33,9 @@ use sql::{BeginMode, Control, Setting, StatementKind};
 
 use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
 use crate::sql::make_rejected_reply;
-use crate::transaction::{BeginTransaction, TransactionReply, TransactionStatements, TransactionToken};
+use crate::transaction::{
+    BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
+};
 use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
 
 pub use self::keyed::{Attempt, KeyedRequest};
@@ -328,10 +330,16 @@ impl<'r> Session<'r> {
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
+        let mode = match mode {
+            BeginMode::Deferred => TransactionMode::Deferred,
+            BeginMode::Immediate => TransactionMode::Write,
+            BeginMode::Concurrent => TransactionMode::Concurrent,
+            BeginMode::ReadOnly => TransactionMode::Read,
+        };
         let begin = BeginTransaction {
             counters: self.state.context.map(|context| context.counters),
             foreign_keys: self.state.get(Setting::ForeignKeys),
-            ..BeginTransaction::new(mode.into())
+            ..BeginTransaction::new(mode)
         };
         let served = self.service.begin(self.caller, begin).await?;
         let mut token = served.response.token;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use command::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 
-use super::{BeginTransaction, SessionMode, TransactionToken};
+use super::{BeginTransaction, TransactionMode, TransactionToken};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
 
@@ -40,7 +40,7 @@ impl Client {
         assert_eq!(served.response.error, None);
     }
 
-    async fn begin(&self, mode: SessionMode) -> TransactionToken {
+    async fn begin(&self, mode: TransactionMode) -> TransactionToken {
         let begun = self.service().begin(&self.caller, BeginTransaction::new(mode)).await;
         begun.unwrap().response.token.unwrap()
     }
@@ -66,7 +66,7 @@ impl Client {
 
     /// Returns the number of rows visible to other clients.
     async fn count_committed_rows(&self) -> i64 {
-        let token = self.begin(SessionMode::Read).await;
+        let token = self.begin(TransactionMode::Read).await;
         let result = self.run_statement(token, COUNT_SQL).await.unwrap();
         self.service().rollback(&self.caller, token).await.unwrap();
         first_integer(&result)
@@ -100,7 +100,7 @@ fn token_round_trips_through_text() {
 #[tokio::test]
 async fn changes_are_visible_only_after_commit() {
     let client = Client::start(test_options()).await;
-    let token = client.begin(SessionMode::Write).await;
+    let token = client.begin(TransactionMode::Write).await;
     client.run_statement(token, INSERT_SQL).await.unwrap();
     assert_eq!(first_integer(&client.run_statement(token, COUNT_SQL).await.unwrap()), 1);
     assert_eq!(client.count_committed_rows().await, 0);
@@ -116,7 +116,7 @@ async fn changes_are_visible_only_after_commit() {
 #[tokio::test]
 async fn commit_conflicts_if_another_client_changed_rows_it_read() {
     let client = Client::start(test_options()).await;
-    let token = client.begin(SessionMode::Concurrent).await;
+    let token = client.begin(TransactionMode::Concurrent).await;
     client
         .run_statement(token, "INSERT INTO t SELECT count(*) FROM t")
         .await
@@ -126,18 +126,18 @@ async fn commit_conflicts_if_another_client_changed_rows_it_read() {
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
     client.service().rollback(&client.caller, token).await.unwrap();
     assert_eq!(client.count_committed_rows().await, 1);
-    let counts = client.service().sessions().counts();
+    let counts = client.service().transactions().counts();
     assert_eq!((counts.open, counts.conflicts, counts.committed), (0, 1, 0));
 }
 
 #[tokio::test]
 async fn transaction_is_aborted_after_owner_restarts() {
     let client = Client::start(test_options()).await;
-    let token = client.begin(SessionMode::Deferred).await;
+    let token = client.begin(TransactionMode::Deferred).await;
     client.run_statement(token, INSERT_SQL).await.unwrap();
     // Simulate a restart by removing the node's open transactions. The outcome can then be determined only through the
     // log.
-    client.service().sessions().lock_table().open.clear();
+    client.service().transactions().lock_table().open.clear();
     let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
     assert_eq!(error.kind(), FailureKind::TransactionAborted);
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionAborted));
@@ -148,14 +148,14 @@ async fn transaction_is_aborted_after_owner_restarts() {
 #[tokio::test]
 async fn rollback_after_commit_fails() {
     let client = Client::start(test_options()).await;
-    let token = client.begin(SessionMode::Write).await;
+    let token = client.begin(TransactionMode::Write).await;
     client.run_statement(token, INSERT_SQL).await.unwrap();
     client.commit(token).await.unwrap();
     let error = client.service().rollback(&client.caller, token).await.unwrap_err();
     assert!(error.to_string().contains("already committed"), "{error}");
     // Simulate a restart by clearing the node's cached outcomes. The outcome can then be determined only through the
     // log.
-    client.service().sessions().lock_table().ended.clear();
+    client.service().transactions().lock_table().ended.clear();
     let error = client.service().rollback(&client.caller, token).await.unwrap_err();
     assert!(error.to_string().contains("already committed"), "{error}");
     assert_eq!(client.count_committed_rows().await, 1);
@@ -168,9 +168,9 @@ async fn idle_transaction_is_aborted() {
         ..test_options()
     })
     .await;
-    let token = client.begin(SessionMode::Deferred).await;
+    let token = client.begin(TransactionMode::Deferred).await;
     let aborted = async {
-        while client.service().sessions().counts().aborted == 0 {
+        while client.service().transactions().counts().aborted == 0 {
             tokio::task::yield_now().await;
         }
     };
@@ -182,7 +182,7 @@ async fn idle_transaction_is_aborted() {
 #[tokio::test]
 async fn last_select_returns_rows_despite_trailing_comment() {
     let client = Client::start(test_options()).await;
-    let token = client.begin(SessionMode::Write).await;
+    let token = client.begin(TransactionMode::Write).await;
     let result = client
         .run_statement(token, "SELECT 1; SELECT 7; -- seven")
         .await

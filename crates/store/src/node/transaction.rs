@@ -52,17 +52,19 @@ const READ_CONFLICT_REASON: &str = "another client changed data that the transac
 const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
 const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
 
-/// The concurrency mode that the client selects with BEGIN.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The concurrency mode that the client selects with BEGIN. The discriminants are part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
 pub enum TransactionMode {
-    /// Read-only, on any node (`BEGIN READONLY`).
-    Read,
-    /// Acquires the write lock at the first write, on the leader (`BEGIN`).
-    Deferred,
-    /// Takes no lock and runs on any node. COMMIT may fail with a conflict (`BEGIN CONCURRENT`).
-    Concurrent,
-    /// Acquires the write lock immediately, on the leader (`BEGIN IMMEDIATE`).
-    Write,
+    /// `BEGIN`: acquires the write lock at the first write, on the leader.
+    Deferred = 0,
+    /// `BEGIN IMMEDIATE`: acquires the write lock immediately, so COMMIT does not fail with a conflict unless the
+    /// transaction loses the lock.
+    Write = 1,
+    /// `BEGIN CONCURRENT`: takes no lock and runs on any node. COMMIT may fail with a conflict.
+    Concurrent = 2,
+    /// `BEGIN READONLY`: a read-only transaction, on any node.
+    Read = 3,
 }
 
 /// The outcome of a COMMIT.
