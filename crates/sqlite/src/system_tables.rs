@@ -17,6 +17,7 @@
 
 use bytes::Bytes;
 use command::Position;
+use command::request::SessionCounters;
 use command::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value;
@@ -91,6 +92,15 @@ pub struct ReplicaState {
 }
 
 impl ReplicaState {
+    /// Returns the replicated values of `last_insert_rowid()`, `changes()` and `total_changes()`.
+    pub(crate) fn counters(&self) -> SessionCounters {
+        SessionCounters {
+            last_insert_rowid: self.last_rowid,
+            changes: self.changes,
+            total_changes: self.total_changes,
+        }
+    }
+
     /// Advances the replicated clock for an entry that was proposed at `clock_us` (microseconds since the Unix epoch).
     /// The clock can move backward if `clock_us` is far behind it; see [`clock::next_timestamp`].
     pub fn advance_clock(&mut self, clock_us: i64) {

@@ -103,7 +103,7 @@ pub struct RetryState {
 /// retry resumes from.
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
-    counters: ChangeCounters,
+    counters: SessionCounters,
     /// Number of words consumed from the entry's random stream.
     random_position: u128,
     settings: EnabledSettings,
@@ -112,16 +112,7 @@ pub(crate) struct RolledBackUnit {
 /// The final result of an entry that was rolled back completely, and the change counters after that entry.
 pub(super) struct FinishedEntry {
     pub(super) executed: ExecutedEntry,
-    pub(super) counters: ChangeCounters,
-}
-
-/// The replicated values of `last_insert_rowid()`, `changes()` and `total_changes()`. As in rqlite, the result of a
-/// statement such as CREATE TABLE repeats the counters of the most recent INSERT, UPDATE or DELETE.
-#[derive(Clone, Copy)]
-pub(super) struct ChangeCounters {
-    pub(super) last_rowid: i64,
-    pub(super) changes: i64,
-    pub(super) total_changes: i64,
+    pub(super) counters: SessionCounters,
 }
 
 /// One attempt to execute an entry inside the writer's transaction.
@@ -280,18 +271,9 @@ impl<'a> EntryExecutor<'a> {
         engine.context.callbacks.max_rowid_used.store(false, Relaxed);
         let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
-        let counters = match request.session {
-            Some(session) => ChangeCounters {
-                last_rowid: session.counters.last_insert_rowid,
-                changes: session.counters.changes,
-                total_changes: session.counters.total_changes,
-            },
-            None => ChangeCounters {
-                last_rowid: state.last_rowid,
-                changes: state.changes,
-                total_changes: state.total_changes,
-            },
-        };
+        let counters = request
+            .session
+            .map_or_else(|| state.counters(), |session| session.counters);
         let mut executor = Self {
             engine,
             request,
@@ -471,30 +453,25 @@ impl<'a> EntryExecutor<'a> {
     }
 
     fn make_result(&self, kind: OutcomeKind, started_at: Instant) -> StatementResult {
-        let counters = self.request.session.map(|_| self.counters());
         StatementResult {
             kind: Some(kind),
             has_temp_table: false,
             elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
-            counters: counters.map(|counters| SessionCounters {
-                last_insert_rowid: counters.last_rowid,
-                changes: counters.changes,
-                total_changes: counters.total_changes,
-            }),
+            counters: self.request.session.map(|_| self.counters()),
         }
     }
 
-    fn counters(&self) -> ChangeCounters {
+    fn counters(&self) -> SessionCounters {
         let offset = self.engine.context.callbacks.total_changes_offset.load(Relaxed);
-        ChangeCounters {
-            last_rowid: self.engine.last_rowid(),
+        SessionCounters {
+            last_insert_rowid: self.engine.last_rowid(),
             changes: self.changes,
             total_changes: self.engine.total_changes().wrapping_add(offset),
         }
     }
 
-    fn set_counters(&mut self, counters: ChangeCounters) {
-        connection::set_last_insert_rowid(self.engine.connection(), counters.last_rowid);
+    fn set_counters(&mut self, counters: SessionCounters) {
+        connection::set_last_insert_rowid(self.engine.connection(), counters.last_insert_rowid);
         self.changes = counters.changes;
         let offset = counters.total_changes.wrapping_sub(self.engine.total_changes());
         self.engine
@@ -510,7 +487,7 @@ impl<'a> EntryExecutor<'a> {
             return;
         }
         let counters = self.counters();
-        self.state.last_rowid = counters.last_rowid;
+        self.state.last_rowid = counters.last_insert_rowid;
         self.state.changes = counters.changes;
         self.state.total_changes = counters.total_changes;
     }

@@ -45,9 +45,9 @@ use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
 use crate::write::execute::{
-    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry,
-    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome,
-    StatementScope, StatementTraits, UNIT_SAVEPOINT,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FOREIGN_KEY_FAILED_MESSAGE,
+    FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome, StatementScope, StatementTraits,
+    UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
 use crate::write::writer::DatabaseWriter;
@@ -131,11 +131,7 @@ impl TransactionRun {
 
     /// Returns the session's change counters after the last statement.
     pub(crate) fn counters(&self) -> SessionCounters {
-        SessionCounters {
-            last_insert_rowid: self.state.last_rowid,
-            changes: self.state.changes,
-            total_changes: self.state.total_changes,
-        }
+        self.state.counters()
     }
 
     /// Executes one SQL string in the transaction that is open on `engine`.
@@ -368,11 +364,7 @@ impl DatabaseWriter {
         if is_rolled_back {
             let finished = FinishedEntry {
                 executed: make_conflict_result(effect),
-                counters: ChangeCounters {
-                    last_rowid: self.state().last_rowid,
-                    changes: self.state().changes,
-                    total_changes: self.state().total_changes,
-                },
+                counters: self.state().counters(),
             };
             return Ok(ReplayOutcome::RolledBack(RetryState {
                 finished: Some(Box::new(finished)),
