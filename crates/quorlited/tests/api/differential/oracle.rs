@@ -157,25 +157,9 @@ impl Oracle {
     /// Returns the committed content of the database; see [`read_content`].
     pub fn content(&self) -> Content {
         self.observer.execute_batch(REFRESH).unwrap();
-<<<<<<< HEAD
-        let read = |sql: String| {
-            let observed = run_statement(&self.observer, &Statement::plain(&sql)).unwrap();
-            (sql, observed.rows)
-        };
-        let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
-        let tables = schema.1.iter().filter(|row| row[1] == "table");
-        let queries = tables.map(|row| {
-            let query = format!("SELECT * FROM {}", row[0]);
-            let last_key = self.observer.prepare(&query).unwrap().column_count().min(2);
-            format!("{query} ORDER BY 1, {last_key}")
-        });
-        let mut content: Vec<_> = queries.chain(["PRAGMA user_version".to_owned()]).map(read).collect();
-        content.insert(0, schema);
-=======
         let mut content = read_content(&self.observer);
         let version = "PRAGMA user_version";
         content.push((version.to_owned(), self.query(version).unwrap()));
->>>>>>> integration
         content
     }
 
@@ -197,9 +181,12 @@ pub fn read_content(connection: &Connection) -> Content {
     };
     let schema = read("SELECT name, type, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY 1".into());
     let tables = schema.1.iter().filter(|row| row[1] == "table");
-    let mut content: Content = tables
-        .map(|row| read(format!("SELECT * FROM {} ORDER BY 1, 2", row[0])))
-        .collect();
+    let read_table = |row: &Vec<Value>| {
+        let query = format!("SELECT * FROM {}", row[0]);
+        let last_key = connection.prepare(&query).unwrap().column_count().min(2);
+        read(format!("{query} ORDER BY 1, {last_key}"))
+    };
+    let mut content: Content = tables.map(read_table).collect();
     content.insert(0, schema);
     content
 }
