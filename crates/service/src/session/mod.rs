@@ -345,7 +345,7 @@ impl<'r> Session<'r> {
         let mut token = served.response.token;
         if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
             keyed.is_committed = false;
-            keyed.unclaimed_begin = (mode != BeginMode::ReadOnly).then_some(keyed.position);
+            keyed.unclaimed_begin = (mode != TransactionMode::Read).then_some(keyed.position);
             // A first attempt waits until COMMIT, because most transactions do not end in the request that began them.
             if keyed.attempt != Attempt::First
                 && let Some(committed) = keyed.claim_transaction(self.service, self.caller, own).await?
