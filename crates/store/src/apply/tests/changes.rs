@@ -326,13 +326,18 @@ fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
     let mut fixture = CaptureFixture::new();
     let setup = "CREATE VIRTUAL TABLE Notes USING fts4(a); INSERT INTO Notes(Notes) VALUES('automerge=2')";
     fixture.inner.execute(setup);
-    // FTS4 merges during COMMIT only after a large write to an index that has two levels.
-    for _ in 0..18 {
-        fixture.inner.execute("INSERT INTO Notes VALUES('word')");
+    // FTS4 merges during COMMIT only after a large write to an index whose second level is larger still.
+    let mut insert_words = |document: u32, count: u32| {
+        let insert = format!(
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) \
+             INSERT INTO Notes SELECT group_concat('w{document}x' || i || 'abcdefghijkl', ' ') FROM n"
+        );
+        fixture.inner.execute(&insert).index
+    };
+    for document in 0..18 {
+        insert_words(document, 3000);
     }
-    let large = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<20000) \
-                 INSERT INTO Notes SELECT group_concat('w' || i || 'abcdefghijkl', ' ') FROM n";
-    let merged = fixture.inner.execute(large).index;
+    let merged = insert_words(18, 20_000);
     fixture.apply(&[make_insert_entry(merged + 1, 1)]);
     assert_eq!(fixture.items_after(merged), [format!("{}:1", merged + 1)]);
     let mut reader = fixture.log.read_after(merged - 1);
