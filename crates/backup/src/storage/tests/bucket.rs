@@ -90,7 +90,7 @@ async fn credentials_are_trimmed_and_invalid_characters_rejected() {
         .replace(r#""here""#, r#""here\n""#);
     let with_newlines = open_destination("s3", &sub_with_newlines);
     with_newlines
-        .put_small_object("main.sqlite", "bytes".into())
+        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
         .await
         .unwrap();
     assert_eq!(server.object_names(), ["main.sqlite"]);
@@ -110,7 +110,7 @@ async fn object_lock_requires_the_checksum_option() {
     server.enable_object_lock();
     let sub = server.s3_sub_config("main.sqlite");
     let without = open_destination("s3", &sub)
-        .put_small_object("main.sqlite", "bytes".into())
+        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
         .await;
     let error = without.unwrap_err().to_string();
     assert!(error.contains(r#"add "checksum": true"#), "{error}");
@@ -138,7 +138,10 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
     };
     server.put("/db/main.sqlite", rqlite_backup);
     assert_eq!(read().await, b"theirs");
-    bucket.put_small_object("main.sqlite", "ours".into()).await.unwrap();
+    bucket
+        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("ours".into()))
+        .await
+        .unwrap();
     assert!(server.object("db/main.sqlite").is_some(), "{:?}", server.object_names());
     assert_eq!(read().await, b"ours");
     assert_eq!(listed_names(bucket.list().await), ["main.sqlite"]);
