@@ -509,7 +509,8 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
         };
         let rows =
             rows.ok_or_else(|| Error::new(FailureKind::Failed, "response from the leader ended unexpectedly"))?;
-        rows.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))
+        // This node is low on memory or has lost its connection to the leader. A read can always be retried.
+        rows.map_err(|error| Error::new(FailureKind::Busy, error.to_string()))
     }
 }
 

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use command::request::Statement;
 use command::rows::{RowEncoder, replay};
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
 
-use super::{AdmissionError, Reads, ResponseBody};
+use super::{AdmissionError, Reads, ResponseBody, TruncatedBody, render};
 use crate::error::{Error, FailureKind};
 use crate::operation::SqlRequest;
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
@@ -34,6 +34,13 @@ async fn read_waiting_for_a_connection_fails_at_its_deadline() {
     );
     drop(permit);
     assert!(reads.admit(deadline).await.is_ok());
+}
+
+#[tokio::test]
+async fn forwarded_read_that_fails_before_its_first_chunk_can_be_retried() {
+    let rows = stream::iter([Err(TruncatedBody("out of memory".to_owned()))]);
+    let result = render(ResponseBody::Stream(Box::pin(rows)), RowEncoder::default(), 0).await;
+    assert_eq!(result.unwrap_err().kind(), FailureKind::Busy);
 }
 
 async fn start_node(result_bytes_max: u64) -> SingleNode {
