@@ -42,9 +42,7 @@ use crate::wal;
 use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
-mod tests {
-    mod load;
-}
+mod tests;
 
 /// The prefix that identifies a request body as a SQLite file.
 const SQLITE_MAGIC_PREFIX: &[u8] = b"SQLite format";
