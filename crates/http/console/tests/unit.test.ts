@@ -9,7 +9,7 @@ import { parseDurationSeconds, assessHealth, type ClusterState } from "../src/cl
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
 import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
-import { statementAt, isRead, splitStatements } from "../src/query/statements";
+import { droppedTable, statementAt, isRead, splitStatements } from "../src/query/statements";
 import { computePoint } from "../src/cluster/points";
 
 const RESPONSE =
@@ -65,6 +65,13 @@ WITH q(a) AS (SELECT 1) INSERT INTO t SELECT * FROM q`;
   assert.equal(statementAt(parts, text.length + 5), parts[2]);
   assert.deepEqual(splitStatements("-- nothing\n;"), []);
   assert.equal(splitStatements("SELECT 'open")[0]?.sql, "SELECT 'open");
+});
+
+test("DROP TABLE is recognized in any spelling, and nothing else is", () => {
+  const dropped = (text: string) => splitStatements(text).map(droppedTable);
+  assert.deepEqual(dropped('drop /* x */ Table a; DROP TABLE IF EXISTS main."b c"; DROP TABLE[if]; DROP TABLE if'), ["a", 'main."b c"', "[if]", "if"]);
+  const others = `SELECT 'DROP TABLE a'; EXPLAIN DROP TABLE a; DROP INDEX "table"; DROP VIEW v; DROP TABLE`;
+  assert.deepEqual(dropped(others), Array(5).fill(undefined));
 });
 
 test("parameter types are inferred from their syntax", () => {

@@ -14,6 +14,8 @@ interface Entry {
   index: number;
   time: string;
   text: string;
+  /** The write or one of its statements returned an error. */
+  has_error: boolean;
 }
 
 interface Listing {
@@ -202,7 +204,9 @@ export function PointInTimeRecovery() {
           {entries.toReversed().map((entry) => (
             <li>
               <span class="num">{formatTimestamp(Date.parse(entry.time))}</span>
-              <code>{entry.text}</code>
+              <code>
+                {entry.has_error && <b class="failed">Returned an error</b>} {entry.text}
+              </code>
               <button aria-pressed={restorePoint?.at === beforeEntry(entry).at} onClick={() => setRestorePoint(beforeEntry(entry))}>
                 Before this…
               </button>

@@ -71,6 +71,8 @@ function nodeActions(member: Member) {
 function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
   const lag = lagOf(member);
   const isLagging = (lag ?? 0) > LAG_THRESHOLD_ENTRIES;
+  // In an idle cluster, a node that has stopped or is quarantined also has a small lag.
+  const isUpToDate = lag !== undefined && member.reachable && !member.quarantine && !offlineSince.value;
   const secondsLeft = isLagging ? catchUpSeconds(member.id) : undefined;
   const level = !member.reachable ? "critical" : member.quarantine ? "warn" : "";
   const reason = describeProblem(member);
@@ -90,7 +92,7 @@ function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
       <LagTrack member={member} lag={lag} />
       <span role="cell" class="behind num">
         {secondsLeft !== undefined && <span class="soft">{formatDuration(secondsLeft)} left</span>}
-        {(lag ?? 0) >= 100 ? formatCount(lag ?? 0) : <span class="faint">{lag === undefined ? "unknown" : "up to date"}</span>}
+        {(lag ?? 0) >= 100 ? formatCount(lag ?? 0) : <span class="faint">{isUpToDate ? "up to date" : "unknown"}</span>}
       </span>
       <span role="cell" class="time num">
         {member.id !== localId.value && member.time !== undefined ? formatLatency(member.time) : "–"}

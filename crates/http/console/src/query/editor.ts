@@ -1,14 +1,15 @@
 // The SQL editor. CodeMirror runs in a shadow root, because the Content Security Policy blocks its styles anywhere else.
 
-import { autocompletion, closeBrackets, closeBracketsKeymap, completionKeymap } from "@codemirror/autocomplete";
+import { autocompletion, closeBrackets, closeBracketsKeymap, closeCompletion, completionKeymap } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
-import { sql, SQLite, type SQLNamespace } from "@codemirror/lang-sql";
+import { sql, SQLDialect, SQLite, type SQLNamespace } from "@codemirror/lang-sql";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { Compartment, EditorState, Prec, RangeSet, StateEffect, StateField } from "@codemirror/state";
 import {
   Decoration, type DecorationSet, drawSelection, EditorView, GutterMarker, gutterLineClass, highlightSpecialChars, keymap, lineNumbers, placeholder,
 } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
+import { KEYWORDS } from "../ui/cell";
 
 export interface Editor {
   text: () => string;
@@ -20,6 +21,8 @@ export interface Editor {
   setSchema: (schema: SQLNamespace) => void;
   /** Highlights the line of a failed statement. Pass 0 to clear the highlight. */
   markErrorLine: (line: number) => void;
+  /** Closes the completion list, and cancels a list that is about to open. */
+  closeCompletion: () => void;
   destroy: () => void;
 }
 
@@ -31,6 +34,14 @@ export interface EditorOptions {
   /** Additional key bindings, in CodeMirror's notation. */
   keys: Record<string, () => boolean>;
 }
+
+/** CodeMirror's SQLite dialect also has the words of standard SQL and of the sqlite3 shell, so its word lists are replaced. */
+const dialect = SQLDialect.define({
+  ...SQLite.spec,
+  keywords: [...KEYWORDS, "stored", "strict"].join(" "),
+  types: "any blob int integer numeric real text",
+  builtin: "",
+});
 
 const highlightStyle = HighlightStyle.define([
   { tag: tags.keyword, fontWeight: "700" },
@@ -119,7 +130,7 @@ const replaceSelectionOnInput = EditorView.domEventHandlers({
 export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const language = new Compartment();
-  const sqlLanguage = (schema: SQLNamespace) => sql({ dialect: SQLite, schema, upperCaseKeywords: true });
+  const sqlLanguage = (schema: SQLNamespace) => sql({ dialect, schema, upperCaseKeywords: true });
   const statements = StateField.define<RangeSet<GutterMarker>>({
     create: (state) => statementMarkers(state, options.statements),
     update: (marks, transaction) => (transaction.docChanged || transaction.selection ? statementMarkers(transaction.state, options.statements) : marks),
@@ -164,6 +175,7 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
     focus: () => view.focus(),
     setSchema: (schema) => view.dispatch({ effects: language.reconfigure(sqlLanguage(schema)) }),
     markErrorLine: (line) => view.dispatch({ effects: setErrorLine.of(line) }),
+    closeCompletion: () => closeCompletion(view),
     destroy: () => view.destroy(),
   };
 }

@@ -6,12 +6,13 @@ import { fetchJson, sendRequest } from "../api/request";
 import { type Level, LEVELS } from "../api/sql";
 import { isLeaderless, hasPermission, currentUser, offlineSince } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { formatDuration } from "../format";
+import { formatDuration, formatList } from "../format";
+import { confirmation } from "../ui/dialog";
 import type { Editor } from "./editor";
 import { bindParameters, parameterNames, inferredType } from "./parameters";
 import { Results } from "./result";
 import { endTransaction, FAILED_TRANSACTION, results, runAll, running, type Settings, transaction } from "./run";
-import { statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
+import { droppedTable, statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
 
 const HISTORY_MAX = 100;
 
@@ -51,15 +52,34 @@ function statementsToRun(): ParsedStatement[] {
   return part ? [part] : [];
 }
 
+/** Runs `parts`, after a confirmation if they drop a table. Returns true, to mark a keyboard shortcut as handled. */
 function run(parts: ParsedStatement[]): boolean {
+  editor?.closeCompletion();
   if (parts.length === 0 || offlineSince.value) return true;
+  const tables = [...new Set(parts.flatMap((part) => droppedTable(part) ?? []))];
+  if (tables.length === 0) {
+    execute(parts);
+    return true;
+  }
+  const noun = tables.length === 1 ? "table" : "tables";
+  confirmation.value = {
+    title: `Drop ${noun} ${formatList(tables)}?`,
+    lines: [`All rows in the ${noun} will be deleted on every node.`, "After the change is committed, you can undo it only by restoring a backup."],
+    confirmLabel: `Drop ${noun}`,
+    kind: "danger",
+    permission: "execute",
+    run: async () => execute(parts),
+  };
+  return true;
+}
+
+function execute(parts: ParsedStatement[]): void {
   editor?.markErrorLine(0);
   const script = text.value.trim();
   history.value = [script, ...history.value.filter((entry) => entry !== script)].slice(0, HISTORY_MAX);
   store("query.history", history.value);
   const bound = parts.map((part) => ({ part, statement: bindParameters(part, parameterInputs.value) }));
   void runAll(bound, settings.value).then(() => editor?.markErrorLine(results.value.find((result) => result.state === "failed")?.part.line ?? 0));
-  return true;
 }
 
 /** Handles the up arrow like a shell: in an empty editor it recalls the last query, and each further press goes back one more. */

@@ -98,6 +98,15 @@ function findVerb(tokens: Token[]): string {
   return first;
 }
 
+/** Returns the table that a DROP TABLE statement names, as it is written, or undefined for any other statement. */
+export function droppedTable(part: ParsedStatement): string | undefined {
+  if (part.verb !== "DROP") return undefined;
+  const tokens = [...tokenize(part.sql)];
+  const isWord = (position: number, word: string) => tokens[position]?.text.toUpperCase() === word;
+  const name = tokens[isWord(2, "IF") && isWord(3, "EXISTS") ? 4 : 2];
+  return isWord(1, "TABLE") && name ? part.sql.slice(name.from) : undefined;
+}
+
 /** Returns the statement at a text offset, or the last statement if the offset is past the end. */
 export function statementAt(parts: ParsedStatement[], offset: number): ParsedStatement | undefined {
   return parts.find((part) => offset <= part.to + 1) ?? parts.at(-1);

@@ -17,6 +17,9 @@ const OVERSCAN_ROWS = 3;
 /** The number of rows that are sampled to choose the column widths. */
 const SAMPLE_ROWS = 100;
 
+/** The maximum width of a column, in pixels. Only the last column can grow beyond it. */
+const COLUMN_WIDTH_MAX = 360;
+
 /** The last column can shrink to this width, in pixels, so that all columns fit. */
 const LAST_COLUMN_WIDTH_MIN = 64;
 
@@ -45,6 +48,15 @@ export interface GridOptions {
 }
 
 let gridCount = 0;
+
+const textMeasurer = document.createElement("canvas").getContext("2d");
+
+/** Returns the width in pixels that a column header needs, including its padding. The font matches `.grid-head` in console.css. */
+function measureHeader(text: string): number {
+  if (!textMeasurer) return COLUMN_WIDTH_MAX;
+  textMeasurer.font = "600 12px system-ui, sans-serif";
+  return Math.ceil(textMeasurer.measureText(text).width) + 28;
+}
 
 export class Grid {
   readonly element = document.createElement("div");
@@ -107,17 +119,21 @@ export class Grid {
       const cells = lines.map((row) => value(row, column)).filter((cell) => cell !== null);
       return this.options.numeric?.[column] ?? (cells.length > 0 && cells.every(isNumber));
     });
-    this.#widths = columns.map((name, column) => {
+    const headerWidths = columns.map((name) => Math.min(COLUMN_WIDTH_MAX, measureHeader(this.options.sortable ? `${name} ↓` : name)));
+    this.#widths = headerWidths.map((headerWidth, column) => {
       const longest = Math.max(...lines.map((row) => cellPreview(value(row, column)).length), 4);
-      return Math.round(Math.min(360, Math.max(56, name.length * 7.6 + 28, longest * 7.3 + 26)));
+      return Math.round(Math.min(COLUMN_WIDTH_MAX, Math.max(56, headerWidth, longest * 7.3 + 26)));
     });
     const number = numbered ? 64 : 12;
     const last = this.#widths.at(-1) ?? 0;
     const others = this.#widths.reduce((sum, width) => sum + width, number) - last;
-    // Shrink the last column if that avoids horizontal scrolling.
-    const lastWidthMin = others + LAST_COLUMN_WIDTH_MIN <= this.element.clientWidth ? Math.min(last, LAST_COLUMN_WIDTH_MIN) : last;
+    // Shrink the last column if that avoids horizontal scrolling, but never below the width of its header.
+    const shrunk = Math.min(last, Math.max(LAST_COLUMN_WIDTH_MIN, headerWidths.at(-1) ?? 0));
+    const lastWidthMin = others + shrunk <= this.element.clientWidth ? shrunk : last;
+    // Text may use the remaining space. Numbers are right-aligned, and would end up far away from the other columns.
+    const lastWidthMax = this.#numeric.at(-1) ? `${last}px` : "1fr";
     const tracks = this.#widths.slice(0, -1).map((width) => `${width}px`);
-    this.element.style.setProperty("--columns", [`${number}px`, ...tracks, `minmax(${lastWidthMin}px, 1fr)`].join(" "));
+    this.element.style.setProperty("--columns", [`${number}px`, ...tracks, `minmax(${lastWidthMin}px, ${lastWidthMax})`].join(" "));
     this.element.style.setProperty("--least", `${others + lastWidthMin}px`);
     this.#renderHeader();
   }

@@ -54,19 +54,22 @@ export const backup = {
     let archive;
     while (!archive?.recoverable_until) archive = await (await fetch(`${url}/status?key=auto_backups.archive`)).json();
     await execute(url, "DROP TABLE IF EXISTS lost", "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)", "INSERT INTO lost VALUES(7, '2026-03-01')");
+    await assert.rejects(execute(url, "DELETE FROM lost_and_found"), /no such table/);
     await execute(url, "DELETE FROM lost");
     await execute(url, "INSERT INTO unrelated VALUES('later')");
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
     await page.getByLabel("Statements containing").fill("delete from LOST");
-    const entry = page.getByRole("listitem").filter({ hasText: "DELETE FROM lost" });
+    const entry = page.getByRole("listitem").filter({ has: page.getByText("DELETE FROM lost", { exact: true }) });
     // The archive lags slightly behind the log, so retry the search.
     while ((await entry.count()) === 0) {
       const listed = page.waitForResponse(/quorlite.archive/);
       await page.getByRole("button", { name: "Find" }).click();
       await listed;
     }
+    const marked = page.getByRole("listitem").filter({ hasText: "Returned an error" });
+    assert.match(await marked.textContent(), /DELETE FROM lost_and_found/);
     await entry.getByRole("button", { name: "Before this…" }).click();
     await page.getByLabel("Table", { exact: true }).fill("lost");
     await page.getByRole("button", { name: "Preview" }).click();

@@ -18,6 +18,36 @@ export const cluster = {
     page.check();
   },
 
+  "cluster page has no overlapping labels at any width": async ({ nodes, leader, open }) => {
+    const page = await open(nodes[await leader()]);
+    // Use names as long as those in Kubernetes.
+    await page.route(/\/nodes\?/, async (route) => {
+      const json = await (await route.fetch()).json();
+      for (const node of json.nodes) Object.assign(node, { id: `quorlite-production-${node.id}`, api_addr: `http://${node.id}.quorlite.default.svc.cluster.local:4001` });
+      await route.fulfill({ json });
+    });
+    await page.reload();
+    const table = page.getByRole("table", { name: "Nodes" });
+    await table.getByText("quorlite-production-n1").waitFor();
+    for (let width = 780; width <= 1920; width += 30) {
+      await page.setViewportSize({ width, height: 900 });
+      const overlaps = await table.evaluate((element) => {
+        const labels = [];
+        const walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
+        while (walker.nextNode()) {
+          const range = document.createRange();
+          range.selectNode(walker.currentNode);
+          if (!walker.currentNode.parentElement.matches(".sr-only")) for (const box of range.getClientRects()) labels.push({ text: range.toString(), box });
+        }
+        const overlap = (a, b) => a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom;
+        return labels.flatMap((a, i) => labels.slice(i + 1).filter((b) => overlap(a.box, b.box)).map((b) => `${a.text} / ${b.text}`));
+      });
+      assert.deepEqual(overlaps, [], `at ${width} px`);
+    }
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
   "cluster page charts the writes of other clients": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     const page = await open(url);

@@ -11,6 +11,7 @@ export const failover = {
     await page.getByRole("heading", { name: `${leaderId} is unreachable.` }).waitFor();
     await page.getByText("Writes are still available. If one more voter fails, writes will stop.").waitFor();
     await page.getByText(/Connection refused since/).waitFor();
+    assert.doesNotMatch(await page.getByRole("row").filter({ hasText: "unreachable" }).textContent(), /up to date/);
     const successor = await leader();
     assert.notEqual(successor, leaderId);
     await execute(nodes[follower], "CREATE TABLE IF NOT EXISTS after_it(a)");
@@ -27,6 +28,7 @@ export const failover = {
     await controlNode("kill", leaderId);
     await page.getByRole("heading", { name: `The console cannot reach ${leaderId}.` }).waitFor();
     assert.equal(await page.getByRole("table", { name: "Nodes" }).getByRole("row").count(), 4);
+    assert.equal(await page.getByText("up to date").count(), 0);
     assert.equal(await page.title(), `The console cannot reach ${leaderId} · Quorlite`);
     const other = page.getByRole("status").getByRole("link").first();
     const name = await other.textContent();

@@ -76,6 +76,7 @@ export const query = {
     const page = await openQuery(world);
     await write(page, "DROP TABLE IF EXISTS pet;\nCREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, weight REAL);\nINSERT INTO pet VALUES(9007199254740993, 'Momo', 4.5), (2, 'Rex', NULL);");
     await page.keyboard.press("Control+Shift+Enter");
+    await page.getByRole("dialog").getByRole("button", { name: "Drop table" }).click();
     await page.getByText("2 rows changed at log index").waitFor();
     await write(page, "SELECT * FROM pet WHERE name = :name OR id < ?2 ORDER BY id DESC");
     await page.getByLabel("Value of :name").fill("Momo");
@@ -86,6 +87,49 @@ export const query = {
     assert.equal(await cell(page, 0, 0).textContent(), "9007199254740993");
     assert.equal(await cell(page, 1, 2).textContent(), "NULL");
     await page.getByText(/^read on n\d, the leader, at level weak$/).waitFor();
+    page.check();
+  },
+
+  "query page drops a table only after a confirmation": async (world) => {
+    const page = await openQuery(world);
+    const url = world.nodes[await world.leader()];
+    await world.execute(url, "CREATE TABLE doomed(a)");
+    await write(page, "drop table doomed");
+    await run(page);
+    const dialog = page.getByRole("dialog", { name: "Drop table doomed?" });
+    await dialog.getByRole("button", { name: "Cancel" }).click();
+    await world.execute(url, "INSERT INTO doomed VALUES(1)");
+    await page.getByRole("button", { name: /^Run Ctrl/ }).click();
+    await dialog.getByRole("button", { name: "Drop table" }).click();
+    await page.getByText(/^Done/).waitFor();
+    await assert.rejects(world.execute(url, "INSERT INTO doomed VALUES(2)"), /no such table/);
+    page.check();
+  },
+
+  "query page completes only SQLite's keywords, and closes the list on Run": async (world) => {
+    const page = await openQuery(world);
+    await write(page, "SELECT 1 AS ");
+    await page.keyboard.type("re");
+    const options = page.locator(".cm-tooltip-autocomplete li");
+    await options.getByText("RETURNING").waitFor();
+    // RESIGNAL is standard SQL, and RESTORE is a command of the sqlite3 shell.
+    assert.deepEqual((await options.allTextContents()).filter((word) => ["RESIGNAL", "RESTORE"].includes(word)), []);
+    await run(page);
+    await page.getByText("1 row in").waitFor();
+    assert.equal(await options.count(), 0);
+    page.check();
+  },
+
+  "query page shows whole headers, and does not stretch a numeric last column": async (world) => {
+    const page = await openQuery(world);
+    await write(page, "SELECT 1 AS name, 2 AS amount, 3 AS MEMORY_MAX, 4 AS n");
+    await run(page);
+    await page.getByText("1 row in").waitFor();
+    // Sorting adds an arrow to the header.
+    await page.getByRole("button", { name: "amount" }).click();
+    const headers = page.getByRole("columnheader").getByRole("button");
+    assert.deepEqual(await headers.evaluateAll((all) => all.map((header) => header.scrollWidth > header.clientWidth)), [false, false, false, false]);
+    assert.ok((await headers.last().boundingBox()).width < 100);
     page.check();
   },
 

@@ -1,214 +1,214 @@
-var C,xr,Rn,Re,Tn,Kt,Sr,jt,Er,Ln,$n,Cs,mt=Symbol.for("pv"),Wt={},Gt=[],Ts=/^m(i|n|o|s|text|space)$/,kr=Array.isArray,Mn=Gt.slice,He=Object.assign;function Ue(e){
-e&&e.parentNode&&e.remove()}function Cr(e,t,n){var r,s,a,i={},l=arguments.length;for(a in t)a=="key"?r=t[a]:a=="ref"&&typeof e!="function"?s=t[a]:i[a]=t[a];return l>
-2&&(i.children=l>3?Mn.call(arguments,2):n),pt(e,i,r,s,null)}function pt(e,t,n,r,s){var a={type:e,props:t,key:n,ref:r,__k:null,__:null,__b:0,__e:null,__c:null,constructor:mt,__v:s||++xr,__i:-1,__u:0};return!s&&C.vnode&&C.
-vnode(a),a}function S(e){return e.children}function nt(e,t){this.props=e,this.context=t,this.__g=0}function Be(e,t){if(t!=null){for(var n;t<e.__k.length;t++)if((n=e.__k[t])&&
-n.__e)return n.__e;if(typeof e.type!="function"||e.props.__P)return null}return e.__&&Be(e.__,e.__i+1)}function yr(e){(8&e.__g||(e.__g|=8,Re.push(e),Kt++))&&Tn==
-C.debounceRendering||((Tn=C.debounceRendering)||queueMicrotask)(Tr)}function Tr(){try{for(var e,t,n,r,s,a,i,l=1;Re.length;)if(C.__k&&C.__k(),Re.length>l&&Re.sort(
-Sr),e=Re.shift(),l=Re.length,e&&8&e.__g&&(s=e.__P)&&(r=(t=e.__v).__e,a=[],i=[],(n=He({constructor:mt},t)).__v=t.__v+1,C.vnode&&C.vnode(n),Nn(s,n,t,e.__n,s.namespaceURI,
-32&t.__u?[r]:null,a,r||Be(t),32&t.__u,i),n.__v=t.__v,n.__.__k[n.__i]=n,Mr(a,n,i),t.__=t.__e=null,n.__e!=r))for(;(n=n.__)&&n.__c&&!n.props.__P;)n.__e=null,n.__k.
-some(function(u){return u&&(n.__e=u.__e)})}finally{(Kt=Re.length)&&(Tn||queueMicrotask)(Tr)}}function $r(e,t,n,r,s,a,i,l,u,f,c){var p,m,d,h,g,v,_,E=r.__k||Gt;for(kr(
-t)||(t=[t]),u=$s(n,t,E,u,v=t.length),p=0;p<v;p++)(d=n.__k[p])!=null&&(m=~d.__i&&E[d.__i]||Wt,d.__i=p,_=Nn(e,d,m,s,a,i,l,u,f,c),h=d.__e,(m.ref!=d.ref||8&m.__u)&&
-(m.ref&&Pn(m.ref,null,d,m),d.ref&&c.push(d.ref,d.__c||h,d)),g=g||h,!(4&d.__u)||d.__v&&u&&u==m.__e&&typeof d.type=="function"?typeof d.type=="function"&&_!==void 0?
-u=_:h&&(u=h.nextSibling):u=Rr(d,u,e,!m.__v),m.__&&(m.__=m.__e=null),d.__u&=-21);return n.__e=g,u}function $s(e,t,n,r,s){var a,i,l,u,f,c,p,m,d,h=n.length,g=h,v=0,
-_=0,E=e.__k=Array(s);for(a=0;a<s;a++)(i=t[a])!=null&&typeof i!="boolean"&&typeof i!="function"?(typeof i!="object"||i.constructor===String?i=E[a]=pt(null,i):kr(
-i)?i=E[a]=pt(S,{children:i}):i.constructor===mt&&i.__b?i=E[a]=pt(i.type,i.props,i.key,i.ref,i.__v):E[a]=i,u=a+v,i.__=e,i.__b=e.__b+1,l=null,~(f=i.__i=Rs(i,n,u,g))&&
-(g--,(l=n[f])&&(l.__u|=2)),l&&l.__v?(i.__u|=16,f==u-1?v--:f==u+1?v++:f!=u&&(f>u?v--:v++,_=1)):(~f||(s>h?v--:s<h&&v++),typeof i.type!="function"&&(i.__u|=4))):E[a]=
-null;if(_){for(c=[],p=[],a=0;a<s;a++)if((i=E[a])&&16&i.__u){for(v=0,m=c.length;v<m;)c[d=v+m>>1]<i.__i?v=d+1:m=d;c[v]=i.__i,p[a]=v+1}for(v=c.length;a--;)p[a]&&(p[a]==
-v?v--:E[a].__u|=4)}if(g)for(a=0;a<h;a++)!(l=n[a])||2&l.__u||(l.__e==r&&(r=Be(l)),An(l,l));return r}function Rr(e,t,n,r){var s,a,i,l,u;if(typeof e.type=="functio\
-n"){if(e.props.__P)return t;if(s=e.__k)for(a=0;a<s.length;a++)(i=s[a])&&(i.__=e,t=Rr(i,t,n,!1));return t}for(t&&!t.parentNode&&(t=Be(e))&&!t.parentNode&&(t=null),
+var C,Er,Rn,Re,Tn,Kt,kr,jt,Cr,Ln,$n,Ls,ht=Symbol.for("pv"),Wt={},Gt=[],Ms=/^m(i|n|o|s|text|space)$/,Tr=Array.isArray,Mn=Gt.slice,He=Object.assign;function Ue(e){
+e&&e.parentNode&&e.remove()}function $r(e,t,n){var r,s,a,i={},l=arguments.length;for(a in t)a=="key"?r=t[a]:a=="ref"&&typeof e!="function"?s=t[a]:i[a]=t[a];return l>
+2&&(i.children=l>3?Mn.call(arguments,2):n),mt(e,i,r,s,null)}function mt(e,t,n,r,s){var a={type:e,props:t,key:n,ref:r,__k:null,__:null,__b:0,__e:null,__c:null,constructor:ht,__v:s||++Er,__i:-1,__u:0};return!s&&C.vnode&&C.
+vnode(a),a}function S(e){return e.children}function rt(e,t){this.props=e,this.context=t,this.__g=0}function Be(e,t){if(t!=null){for(var n;t<e.__k.length;t++)if((n=e.__k[t])&&
+n.__e)return n.__e;if(typeof e.type!="function"||e.props.__P)return null}return e.__&&Be(e.__,e.__i+1)}function xr(e){(8&e.__g||(e.__g|=8,Re.push(e),Kt++))&&Tn==
+C.debounceRendering||((Tn=C.debounceRendering)||queueMicrotask)(Rr)}function Rr(){try{for(var e,t,n,r,s,a,i,l=1;Re.length;)if(C.__k&&C.__k(),Re.length>l&&Re.sort(
+kr),e=Re.shift(),l=Re.length,e&&8&e.__g&&(s=e.__P)&&(r=(t=e.__v).__e,a=[],i=[],(n=He({constructor:ht},t)).__v=t.__v+1,C.vnode&&C.vnode(n),Nn(s,n,t,e.__n,s.namespaceURI,
+32&t.__u?[r]:null,a,r||Be(t),32&t.__u,i),n.__v=t.__v,n.__.__k[n.__i]=n,Pr(a,n,i),t.__=t.__e=null,n.__e!=r))for(;(n=n.__)&&n.__c&&!n.props.__P;)n.__e=null,n.__k.
+some(function(u){return u&&(n.__e=u.__e)})}finally{(Kt=Re.length)&&(Tn||queueMicrotask)(Rr)}}function Lr(e,t,n,r,s,a,i,l,u,f,c){var p,m,d,h,g,v,b,E=r.__k||Gt;for(Tr(
+t)||(t=[t]),u=Ns(n,t,E,u,v=t.length),p=0;p<v;p++)(d=n.__k[p])!=null&&(m=~d.__i&&E[d.__i]||Wt,d.__i=p,b=Nn(e,d,m,s,a,i,l,u,f,c),h=d.__e,(m.ref!=d.ref||8&m.__u)&&
+(m.ref&&Pn(m.ref,null,d,m),d.ref&&c.push(d.ref,d.__c||h,d)),g=g||h,!(4&d.__u)||d.__v&&u&&u==m.__e&&typeof d.type=="function"?typeof d.type=="function"&&b!==void 0?
+u=b:h&&(u=h.nextSibling):u=Mr(d,u,e,!m.__v),m.__&&(m.__=m.__e=null),d.__u&=-21);return n.__e=g,u}function Ns(e,t,n,r,s){var a,i,l,u,f,c,p,m,d,h=n.length,g=h,v=0,
+b=0,E=e.__k=Array(s);for(a=0;a<s;a++)(i=t[a])!=null&&typeof i!="boolean"&&typeof i!="function"?(typeof i!="object"||i.constructor===String?i=E[a]=mt(null,i):Tr(
+i)?i=E[a]=mt(S,{children:i}):i.constructor===ht&&i.__b?i=E[a]=mt(i.type,i.props,i.key,i.ref,i.__v):E[a]=i,u=a+v,i.__=e,i.__b=e.__b+1,l=null,~(f=i.__i=Ps(i,n,u,g))&&
+(g--,(l=n[f])&&(l.__u|=2)),l&&l.__v?(i.__u|=16,f==u-1?v--:f==u+1?v++:f!=u&&(f>u?v--:v++,b=1)):(~f||(s>h?v--:s<h&&v++),typeof i.type!="function"&&(i.__u|=4))):E[a]=
+null;if(b){for(c=[],p=[],a=0;a<s;a++)if((i=E[a])&&16&i.__u){for(v=0,m=c.length;v<m;)c[d=v+m>>1]<i.__i?v=d+1:m=d;c[v]=i.__i,p[a]=v+1}for(v=c.length;a--;)p[a]&&(p[a]==
+v?v--:E[a].__u|=4)}if(g)for(a=0;a<h;a++)!(l=n[a])||2&l.__u||(l.__e==r&&(r=Be(l)),An(l,l));return r}function Mr(e,t,n,r){var s,a,i,l,u;if(typeof e.type=="functio\
+n"){if(e.props.__P)return t;if(s=e.__k)for(a=0;a<s.length;a++)(i=s[a])&&(i.__=e,t=Mr(i,t,n,!1));return t}for(t&&!t.parentNode&&(t=Be(e))&&!t.parentNode&&(t=null),
 l=e.__e,u=t;u&&u.nodeType==8;)u=u.nextSibling;for(l!=u&&(!r&&n.moveBefore&&l.parentNode?n.moveBefore(l,t):n.insertBefore(l,t||null)),t=l;(t=t&&t.nextSibling)&&t.
-nodeType==8&&!t.data.startsWith("$s"););return t}function Rs(e,t,n,r){var s,a=e.key,i=e.type,l=t[n],u=l&&!(2&l.__u);if(l===null&&a==null||u&&a==l.key&&i==l.type)return n;if(r>(u?1:0)){for(s=n-1;s>=0;s--)if((l=
-t[s])&&!(2&l.__u)&&a==l.key&&i==l.type)return s;for(s=n+1;s<t.length;s++)if((l=t[s])&&!(2&l.__u)&&a==l.key&&i==l.type)return s}return-1}function wr(e,t,n){n==null&&
+nodeType==8&&!t.data.startsWith("$s"););return t}function Ps(e,t,n,r){var s,a=e.key,i=e.type,l=t[n],u=l&&!(2&l.__u);if(l===null&&a==null||u&&a==l.key&&i==l.type)return n;if(r>(u?1:0)){for(s=n-1;s>=0;s--)if((l=
+t[s])&&!(2&l.__u)&&a==l.key&&i==l.type)return s;for(s=n+1;s<t.length;s++)if((l=t[s])&&!(2&l.__u)&&a==l.key&&i==l.type)return s}return-1}function Sr(e,t,n){n==null&&
 (n=""),t[0]=="-"?e.setProperty(t,n):e[t]=n}function Ft(e,t,n,r,s){var a,i;if(t=="style")if(typeof n=="string")e.style.cssText=n;else{if(typeof r=="string"&&(e.style.
-cssText=r=""),r)for(t in r)n&&t in n||wr(e.style,t);if(n)for(t in n)r&&n[t]===r[t]||wr(e.style,t,n[t])}else if(t[0]=="o"&&t[1]=="n")typeof n!="function"&&(n=null),
-(e.__e||(e.__e={}))[t]=n,n&&typeof r=="function"||(i=$n[t]||($n[t]=Ls(t)),(e.__a||(e.__a={}))[t]=Ln,a=t!=(t=t.replace(Er,"$1")),(t=t.slice(2))[0]<"a"&&(t=t.toLowerCase()),
+cssText=r=""),r)for(t in r)n&&t in n||Sr(e.style,t);if(n)for(t in n)r&&n[t]===r[t]||Sr(e.style,t,n[t])}else if(t[0]=="o"&&t[1]=="n")typeof n!="function"&&(n=null),
+(e.__e||(e.__e={}))[t]=n,n&&typeof r=="function"||(i=$n[t]||($n[t]=As(t)),(e.__a||(e.__a={}))[t]=Ln,a=t!=(t=t.replace(Cr,"$1")),(t=t.slice(2))[0]<"a"&&(t=t.toLowerCase()),
 n?e.addEventListener(t,i,a):e.removeEventListener(t,i,a));else{if(s=="http://www.w3.org/2000/svg")t=t.replace(/xlink(H|:h)/,"h").replace(/sName$/,"s");else if(t!=
 "width"&&t!="height"&&t!="href"&&t!="list"&&t!="form"&&t!="tabIndex"&&t!="download"&&t!="rowSpan"&&t!="colSpan"&&t!="role"&&t!="popover"&&t in e)try{return void(e[t]=
-n??"")}catch{}if(typeof n=="function")return;n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,t=="popover"&&n==1?"":n)}}function Ls(e){return function(t){
+n??"")}catch{}if(typeof n=="function")return;n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,t=="popover"&&n==1?"":n)}}function As(e){return function(t){
 var n=this.__e;if(n){if(n=n[e],t[jt]==null)t[jt]=Ln++;else if(t[jt]<this.__a[e])return;return n(C.event?C.event(t):t)}}}function Nn(e,t,n,r,s,a,i,l,u,f){var c,p,
-m,d,h,g,v,_,E,M,R,D,k,B,te,Bt,ne,we,w=t.type;if(t.constructor!==mt)return null;128&n.__u&&(u=32&n.__u,c=n.__c.__z)&&(t.__u|=u,p=a=[],c.nodeType==8?l=Vt(c,a):a.push(
-c),l=a[0]||l),(c=C.__b)&&c(t);e:if(typeof w=="function"){m=i.length;try{if(_=t.props,E=(c=w.prototype)&&c.render,M=(c=w.contextType)&&r[c.__c],R=c?M?M.props.value:
-c.__:r,(d=n.__c)?(t.__c=d,2&d.__g&&(d.__g|=1)):(E?t.__c=d=new w(_,R):(t.__c=d=new nt(_,R),d.constructor=w,d.render=Ns),M&&M.sub(d),d.state||(d.state={}),d.__n=r,
-d.__g|=8,d.__h=[],d.__k=[]),E&&(d.__s||(d.__s=d.state),w.getDerivedStateFromProps&&(d.__s==d.state&&(d.__s=He({},d.__s)),He(d.__s,w.getDerivedStateFromProps(_,d.
-__s)))),h=d.props,g=d.state,d.__v=t,n.__c){if(_!==h&&E&&!w.getDerivedStateFromProps&&d.componentWillReceiveProps&&d.componentWillReceiveProps(_,R),t.__v==n.__v&&
-!(8&d.__g)||!(4&d.__g)&&d.shouldComponentUpdate&&d.shouldComponentUpdate(_,d.__s,R)===!1){t.__v!=n.__v&&(d.props=_,d.state=d.__s,d.__g&=-9),t.__e=n.__e,t.__k=n.
+m,d,h,g,v,b,E,N,R,D,k,B,te,Bt,ne,we,w=t.type;if(t.constructor!==ht)return null;128&n.__u&&(u=32&n.__u,c=n.__c.__z)&&(t.__u|=u,p=a=[],c.nodeType==8?l=Vt(c,a):a.push(
+c),l=a[0]||l),(c=C.__b)&&c(t);e:if(typeof w=="function"){m=i.length;try{if(b=t.props,E=(c=w.prototype)&&c.render,N=(c=w.contextType)&&r[c.__c],R=c?N?N.props.value:
+c.__:r,(d=n.__c)?(t.__c=d,2&d.__g&&(d.__g|=1)):(E?t.__c=d=new w(b,R):(t.__c=d=new rt(b,R),d.constructor=w,d.render=Ds),N&&N.sub(d),d.state||(d.state={}),d.__n=r,
+d.__g|=8,d.__h=[],d.__k=[]),E&&(d.__s||(d.__s=d.state),w.getDerivedStateFromProps&&(d.__s==d.state&&(d.__s=He({},d.__s)),He(d.__s,w.getDerivedStateFromProps(b,d.
+__s)))),h=d.props,g=d.state,d.__v=t,n.__c){if(b!==h&&E&&!w.getDerivedStateFromProps&&d.componentWillReceiveProps&&d.componentWillReceiveProps(b,R),t.__v==n.__v&&
+!(8&d.__g)||!(4&d.__g)&&d.shouldComponentUpdate&&d.shouldComponentUpdate(b,d.__s,R)===!1){t.__v!=n.__v&&(d.props=b,d.state=d.__s,d.__g&=-9),t.__e=n.__e,t.__k=n.
 __k,t.__k.some(function(x){x&&(x.__=t)}),Gt.push.apply(d.__h,d.__k),d.__k=[],d.__h.length&&i.push(d),l=Be(n);break e}d.componentWillUpdate&&d.componentWillUpdate(
-_,d.__s,R),E&&d.componentDidUpdate&&d.__h.push(function(){d.componentDidUpdate(h,g,v)})}else E&&!w.getDerivedStateFromProps&&d.componentWillMount&&d.componentWillMount(),
-E&&d.componentDidMount&&d.__h.push(d.componentDidMount);d.context=R,d.props=_,d.__P=e,d.__g&=-5,D=C.__r,k=E?1:25;do d.__g&=-9,D&&D(t),c=d.render(d.props,d.state=
+b,d.__s,R),E&&d.componentDidUpdate&&d.__h.push(function(){d.componentDidUpdate(h,g,v)})}else E&&!w.getDerivedStateFromProps&&d.componentWillMount&&d.componentWillMount(),
+E&&d.componentDidMount&&d.__h.push(d.componentDidMount);d.context=R,d.props=b,d.__P=e,d.__g&=-5,D=C.__r,k=E?1:25;do d.__g&=-9,D&&D(t),c=d.render(d.props,d.state=
 d.__s,d.context);while(8&d.__g&&--k);E&&(Gt.push.apply(d.__h,d.__k),d.__k=[]),d.state=d.__s,d.getChildContext&&(r=He({},r,d.getChildContext())),E&&n.__c&&d.getSnapshotBeforeUpdate&&
-(v=d.getSnapshotBeforeUpdate(h,g)),B=c&&c.type===S&&c.key==null?c.props.children:c,_.__P&&(c=l,s=(e=_.__P).namespaceURI,u=a=null,n.props&&n.props.__P!=e&&(n.__k.
-some(function(x){x&&An(x,x)}),n.__k=null),l=n.__k&&Be(n,0)),l=$r(e,B,t,n,r,s,a,i,l,u,f),_.__P&&(t.__e=null,l=c),t.__u&=-161,p&&p.some(Ue),d.__h.length&&i.push(d),
+(v=d.getSnapshotBeforeUpdate(h,g)),B=c&&c.type===S&&c.key==null?c.props.children:c,b.__P&&(c=l,s=(e=b.__P).namespaceURI,u=a=null,n.props&&n.props.__P!=e&&(n.__k.
+some(function(x){x&&An(x,x)}),n.__k=null),l=n.__k&&Be(n,0)),l=Lr(e,B,t,n,r,s,a,i,l,u,f),b.__P&&(t.__e=null,l=c),t.__u&=-161,p&&p.some(Ue),d.__h.length&&i.push(d),
 1&d.__g&&(d.__g&=-4)}catch(x){if(i.length=m,t.__v=null,u||a)if(x&&x.then){if(t.__u|=128|u,a){for(~(ne=a.indexOf(l||void 0))||(ne=a.length);(we=a[ne-1])&&we.nodeType==
 8;)ne--;for(;ne<a.length;ne++)if(we=a[ne])if(a[ne]=null,te){if(we==Bt)break}else{if(we.nodeType!=8)break;we.data.startsWith("$s")&&(Bt=Vt(te=we))}}if(!te){for(;l&&
 l.nodeType==8&&l.nextSibling;)l=l.nextSibling;te=l}(c=Vt(te=t.__c.__z||(t.__c.__z=te)))?(t.__e=te,l=c):t.__e=l,l=l&&l.nextSibling}else a&&a.some(Ue);else t.__e=
-n.__e;t.__k||(t.__k=n.__k||[]),t.__k.some(function(j){j&&(j.__=t)}),x&&x.then||Lr(t),(c=n.__c)&&c.__v!=t&&((t.__c=c).__v=t),C.__e(x,t,n)}}else l=t.__e=Ms(n.__e,
+n.__e;t.__k||(t.__k=n.__k||[]),t.__k.some(function(j){j&&(j.__=t)}),x&&x.then||Nr(t),(c=n.__c)&&c.__v!=t&&((t.__c=c).__v=t),C.__e(x,t,n)}}else l=t.__e=qs(n.__e,
 t,n,r,s,a,i,u,f,e);return(c=C.diffed)&&c(t),l}function Vt(e,t){if(e&&e.nodeType==8&&e.data.startsWith("$s"))for(var n=1;e=e.nextSibling;){if(e.nodeType==8){if(e.
-data.startsWith("$s"))n++;else if(e.data.startsWith("/$s")&&!--n)return e}t&&t.push(e)}}function Lr(e){e&&(e.__c&&(e.__c.__g|=4),e.__k&&e.__k.some(Lr))}function Mr(e,t,n){
+data.startsWith("$s"))n++;else if(e.data.startsWith("/$s")&&!--n)return e}t&&t.push(e)}}function Nr(e){e&&(e.__c&&(e.__c.__g|=4),e.__k&&e.__k.some(Nr))}function Pr(e,t,n){
 for(var r=0;r<n.length;)Pn(n[r++],n[r++],n[r++]);C.__c&&C.__c(t,e),e.some(function(s){try{e=s.__h,s.__h=[],e.some(function(a){a.call(s)})}catch(a){C.__e(a,s.__v)}})}
-function Ms(e,t,n,r,s,a,i,l,u,f){var c,p,m,d,h,g,v,_,E=n.props||Wt,M=t.props,R=t.type;if(R=="svg"?s="http://www.w3.org/2000/svg":R=="math"?s="http://www.w3.org/\
-1998/Math/MathML":s||(s="http://www.w3.org/1999/xhtml"),a){for(c=0;c<a.length;c++)if((h=a[c])&&(R?h.localName==R:h.nodeType==3)){e=h,a[c]=null;break}}if(!e){if(_=
-f.ownerDocument||document,!R)return _.createTextNode(M);e=_.createElementNS(s,R,M.is?M:f),l&&(C.__m&&C.__m(t,a),l=!1),a=null}if(R){if(f=R=="template"&&e.content||
-e,a=R=="textarea"&&M.defaultValue!=null?null:a&&Mn.call(f.childNodes),!l&&a)for(E={},c=0;c<e.attributes.length;c++)E[(h=e.attributes[c]).name]=h.value;for(c in E)
-h=E[c],c=="dangerouslySetInnerHTML"?m=h:c=="children"||c in M||c=="value"&&"defaultValue"in M||c=="checked"&&"defaultChecked"in M||Ft(e,c,null,h,s);for(c in M)h=
-M[c],c=="children"?d=h:c=="dangerouslySetInnerHTML"?p=h:c=="value"?g=h:c=="checked"?v=h:l&&typeof h!="function"||E[c]===h||Ft(e,c,h,E[c],s);p?(l||m&&(p.__html==
-m.__html||p.__html==e.innerHTML)||(e.innerHTML=p.__html),t.__k=[]):(m&&(e.textContent=""),(R=="foreignObject"||s=="http://www.w3.org/1998/Math/MathML"&&Ts.test(
-R))&&(s="http://www.w3.org/1999/xhtml"),$r(f,d,t,n,r,s,a,i,a?a[0]:n.__k&&Be(n,0),l,u),a&&a.some(Ue)),l&&R!="textarea"||(c="value",R=="progress"&&g==null?e.removeAttribute(
-c):g==null||g===e[c]&&(R!="progress"||g)||Ft(e,c,g,E[c],s),c="checked",v!=null&&v!=e[c]&&Ft(e,c,v,E[c],s))}else E===M||l&&e.data==M||(e.data=M);return e}function Pn(e,t,n,r){
+function qs(e,t,n,r,s,a,i,l,u,f){var c,p,m,d,h,g,v,b,E=n.props||Wt,N=t.props,R=t.type;if(R=="svg"?s="http://www.w3.org/2000/svg":R=="math"?s="http://www.w3.org/\
+1998/Math/MathML":s||(s="http://www.w3.org/1999/xhtml"),a){for(c=0;c<a.length;c++)if((h=a[c])&&(R?h.localName==R:h.nodeType==3)){e=h,a[c]=null;break}}if(!e){if(b=
+f.ownerDocument||document,!R)return b.createTextNode(N);e=b.createElementNS(s,R,N.is?N:f),l&&(C.__m&&C.__m(t,a),l=!1),a=null}if(R){if(f=R=="template"&&e.content||
+e,a=R=="textarea"&&N.defaultValue!=null?null:a&&Mn.call(f.childNodes),!l&&a)for(E={},c=0;c<e.attributes.length;c++)E[(h=e.attributes[c]).name]=h.value;for(c in E)
+h=E[c],c=="dangerouslySetInnerHTML"?m=h:c=="children"||c in N||c=="value"&&"defaultValue"in N||c=="checked"&&"defaultChecked"in N||Ft(e,c,null,h,s);for(c in N)h=
+N[c],c=="children"?d=h:c=="dangerouslySetInnerHTML"?p=h:c=="value"?g=h:c=="checked"?v=h:l&&typeof h!="function"||E[c]===h||Ft(e,c,h,E[c],s);p?(l||m&&(p.__html==
+m.__html||p.__html==e.innerHTML)||(e.innerHTML=p.__html),t.__k=[]):(m&&(e.textContent=""),(R=="foreignObject"||s=="http://www.w3.org/1998/Math/MathML"&&Ms.test(
+R))&&(s="http://www.w3.org/1999/xhtml"),Lr(f,d,t,n,r,s,a,i,a?a[0]:n.__k&&Be(n,0),l,u),a&&a.some(Ue)),l&&R!="textarea"||(c="value",R=="progress"&&g==null?e.removeAttribute(
+c):g==null||g===e[c]&&(R!="progress"||g)||Ft(e,c,g,E[c],s),c="checked",v!=null&&v!=e[c]&&Ft(e,c,v,E[c],s))}else E===N||l&&e.data==N||(e.data=N);return e}function Pn(e,t,n,r){
 try{typeof e=="function"?t?t.__x=e(t)||1:r&&(r=r.__c||r.__e)&&(t=r.__x)&&(r.__x=null,typeof t=="function"?t():e(null)):e.current=t}catch(s){C.__e(s,n)}}function An(e,t,n){
 var r,s,a,i;if(C.unmount&&C.unmount(e),!(r=e.ref)||r.current&&r.current!=e.__e||Pn(r,null,t,e),r=e.__c){if(r.componentWillUnmount)try{r.componentWillUnmount()}catch(l){
 C.__e(l,t)}r.__P=r.__n=null}if(r=e.__k)for(i=0;i<r.length;i++)r[i]&&An(r[i],t,typeof e.type!="function"||n&&!e.props.__P);n||((r=e.__c)&&(r=r.__z)&&(s=Vt(r,a=[]))&&
-(r==e.__e&&a.some(Ue),Ue(s),Ue(r)),Ue(e.__e)),e.__e=e.__c=e.__=null}function Ns(e,t,n){return this.constructor(e,n)}function Nr(e,t){var n,r,s,a;C.__&&C.__(e,t),
-t.nodeType==9&&(t=t.documentElement),r=(n=e&&32&e.__u)?null:t.__k,t.__k=pt(S,{children:[e]}),s=[],a=[],Nn(t,t.__k,r||Wt,Wt,t.namespaceURI,r?null:t.firstChild?Mn.
-call(t.childNodes):null,s,r?r.__e:t.firstChild,n,a),Mr(s,t.__k,a),t.__k.props.children=null}C={__e:function(e,t,n,r){for(var s,a,i;t=t.__;)if((s=t.__c)&&(t=s.__v)&&!(1&s.__g)){s.__g|=4;try{if((i=(a=s.constructor)&&a.getDerivedStateFromError)&&s.setState(
-a.getDerivedStateFromError(e)),s.componentDidCatch&&(s.componentDidCatch(e,r||{}),i=1),i&&8&s.__g)return void(s.__g|=2)}catch(l){e=l}}throw Kt=0,e}},xr=0,Rn=function(e){
-return e!=null&&e.constructor===mt},nt.prototype.setState=function(e,t){var n=this.__s;n&&n!=this.state||(n=this.__s=He({},this.state)),typeof e=="function"&&(e=
-e(He({},n),this.props)),e&&(He(n,e),this.__v&&(t&&this.__k.push(t),yr(this)))},nt.prototype.forceUpdate=function(e){this.__v&&(this.__g|=4,e&&this.__h.push(e),yr(
-this))},nt.prototype.render=S,Re=[],Kt=0,Sr=function(e,t){return e.__v.__b-t.__v.__b},jt=Symbol(),Er=/(PointerCapture)$|Capture$/i,Ln=0,$n={},Cs=0;var Hr,re,Pr,qn=Object.is,gt=0,Br=[],Qt=[],V=C,Ar=V.__r,qr=V.diffed,Dr=V.__c,Or=V.unmount;function zt(e){var t=Hr++;V.__h&&V.__h(re,t,gt||e),gt=0;var n=re.__H||
-(re.__H={__:[],__h:[]});return n.__[t]||(n.__[t]={})}function b(e){return gt=1,Ps(jr,e)}function Ps(e,t,n){var r,s=zt(2);return s.t=e,s.__c||(s.__=[n?n(t):jr(void 0,
+(r==e.__e&&a.some(Ue),Ue(s),Ue(r)),Ue(e.__e)),e.__e=e.__c=e.__=null}function Ds(e,t,n){return this.constructor(e,n)}function Ar(e,t){var n,r,s,a;C.__&&C.__(e,t),
+t.nodeType==9&&(t=t.documentElement),r=(n=e&&32&e.__u)?null:t.__k,t.__k=mt(S,{children:[e]}),s=[],a=[],Nn(t,t.__k,r||Wt,Wt,t.namespaceURI,r?null:t.firstChild?Mn.
+call(t.childNodes):null,s,r?r.__e:t.firstChild,n,a),Pr(s,t.__k,a),t.__k.props.children=null}C={__e:function(e,t,n,r){for(var s,a,i;t=t.__;)if((s=t.__c)&&(t=s.__v)&&!(1&s.__g)){s.__g|=4;try{if((i=(a=s.constructor)&&a.getDerivedStateFromError)&&s.setState(
+a.getDerivedStateFromError(e)),s.componentDidCatch&&(s.componentDidCatch(e,r||{}),i=1),i&&8&s.__g)return void(s.__g|=2)}catch(l){e=l}}throw Kt=0,e}},Er=0,Rn=function(e){
+return e!=null&&e.constructor===ht},rt.prototype.setState=function(e,t){var n=this.__s;n&&n!=this.state||(n=this.__s=He({},this.state)),typeof e=="function"&&(e=
+e(He({},n),this.props)),e&&(He(n,e),this.__v&&(t&&this.__k.push(t),xr(this)))},rt.prototype.forceUpdate=function(e){this.__v&&(this.__g|=4,e&&this.__h.push(e),xr(
+this))},rt.prototype.render=S,Re=[],Kt=0,kr=function(e,t){return e.__v.__b-t.__v.__b},jt=Symbol(),Cr=/(PointerCapture)$|Capture$/i,Ln=0,$n={},Ls=0;var Fr,re,qr,qn=Object.is,vt=0,jr=[],Qt=[],V=C,Dr=V.__r,Or=V.diffed,Ir=V.__c,Ur=V.unmount;function zt(e){var t=Fr++;V.__h&&V.__h(re,t,vt||e),vt=0;var n=re.__H||
+(re.__H={__:[],__h:[]});return n.__[t]||(n.__[t]={})}function _(e){return vt=1,Os(Kr,e)}function Os(e,t,n){var r,s=zt(2);return s.t=e,s.__c||(s.__=[n?n(t):Kr(void 0,
 t),function(a){var i=(s.__N||s.__)[0],l=s.t(i,a);qn(i,l)||(s.__N=[l,s.__[1]],s.__c.setState({}))}],s.__c=re,re.__f||(re.__f=!0,re.shouldComponentUpdate=(r=re.shouldComponentUpdate,
 function(a,i,l){var u=this.__H;if(!u)return!0;var f=!1,c=this.props!=a;if(u.__.some(function(m){m.__N&&(f=!0,qn(m.__[0],m.__N[0])||(c=!0))}),r){var p=r.call(this,
-a,i,l);return f?p||c:p}return!f||c}))),s.__}function N(e,t){var n=zt(3);!V.__s&&On(n.__H,t)&&(n.__P=!0,n.__=e,n.u=t,re.__H.__h.push(n))}function ve(e,t){var n=zt(
-4);!V.__s&&On(n.__H,t)&&(n.__P=!1,n.__=e,n.u=t,re.__h.push(n))}function U(e){return gt=5,Fe(function(){return{current:e}},[])}function Fe(e,t){var n=zt(7);return On(n.__H,t)&&(n.__=e(),n.__H=t),n.__}function Jt(e,t){return gt=8,Fe(function(){return e},t)}function Fr(e){for(var t,n=[],r=function(){try{ht(t)}catch(s){e?V.__e(s,{__:(t=t.__P)&&t.__v}):(t.__c=function(){throw s},n.push(t))}};t=Qt.shift();)r();Qt=n}function As(){
-var e;do for(Fr(1);e=Br.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some(ht),t.__h.some(Dn),t.__h=[]}catch(n){t.__h=[],V.__e(n,e.__v)}}while(Qt.length)}V.__k=Fr,
-V.__r=function(e){Ar&&Ar(e);var t=e.__c,n=t.__H;n&&(re==t?t.__h=[]:(n.__h.some(ht),n.__h.some(Dn)),n.__h=[],n.__.some(function(r){r.__N&&(r.__=r.__N),r.u=r.__N=
-void 0})),re=t,Hr=0},V.diffed=function(e){qr&&qr(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&Ur(Br.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),re=null},
-V.__c=function(e,t){t.some(function(n){try{n.__h.some(ht),n.__h=n.__h.filter(function(r){return!r.__||Dn(r)})}catch(r){n.__h=[function(){throw r}]}}),Dr&&Dr(e,t)},
-V.unmount=function(e){Or&&Or(e);var t,n,r=e.__c;r&&r.__H&&(r.__H.__.some(function(s){try{if(s.__P&&s.__c){if(n===void 0){for(n=e.__;n&&(!n.__c||!n.__c.__P);)n=n.
-__;n=n&&n.__c}s.__P=n,Ur(Qt.push(s))}else ht(s)}catch(a){t=a}}),r.__H=void 0,t&&V.__e(t,r.__v))};var Ir=typeof requestAnimationFrame=="function";function qs(e){
-var t=function(){clearTimeout(n),Ir&&cancelAnimationFrame(r),setTimeout(e)},n=setTimeout(t,35),r=Ir&&requestAnimationFrame(t)}function Ur(e){e!=1&&Pr==V.requestAnimationFrame||
-((Pr=V.requestAnimationFrame)||qs)(As)}function ht(e){var t=e.__c;typeof t=="function"&&(e.__c=void 0,t())}function Dn(e){e.__c=e.__()}function On(e,t){return!e||
-e.length!=t.length||t.some(function(n,r){return!qn(n,e[r])})}function jr(e,t){return typeof t=="function"?t(e):t}var Ds=Symbol.for("preact-signals");function en(){if(xe>1)xe--;else{var e,t=!1;for((function(){var s=Xt;for(Xt=void 0;s!==void 0;){var a=s.S;if(a.v===s.v)for(var i=a.
-t;i!==void 0;i=i.x)i.i===s.i&&(i.i=a.i);s=s.o}})();bt!==void 0;){var n=bt;for(bt=void 0,Yt++;n!==void 0;){var r=n.u;if(n.u=void 0,n.f&=-3,!(8&n.f)&&Kr(n))try{n.
-c()}catch(s){t||(e=s,t=!0)}n=r}}if(Yt=0,xe--,t)throw e}}function Un(e){if(xe>0)return e();In=++Os,xe++;try{return e()}finally{en()}}var vt,P=void 0;function je(e){
-var t=P,n=vt;P=void 0,vt=void 0;try{return e()}finally{P=t,vt=n}}var bt=void 0,xe=0,Yt=0,Os=0,In=0,Xt=void 0,Zt=0;function Vr(e){if(P!==void 0){var t=e.n;if(t===
-void 0||t.t!==P)return t={i:0,S:e,p:P.s,n:void 0,t:P,e:void 0,x:void 0,r:t},P.s!==void 0&&(P.s.n=t),P.s=t,e.n=t,32&P.f&&e.S(t),t;if(t.i===-1)return t.i=0,t.n!==
-void 0&&(t.n.p=t.p,t.p!==void 0&&(t.p.n=t.n),t.p=P.s,t.n=void 0,P.s.n=t,P.s=t),t}}function F(e,t){this.v=e,this.i=0,this.n=void 0,this.t=void 0,this.l=0,this.W=
-t?.watched,this.Z=t?.unwatched,this.name=t?.name}F.prototype.brand=Ds;F.prototype.h=function(){return!0};F.prototype.S=function(e){var t=this,n=this.t;n!==e&&e.
+a,i,l);return f?p||c:p}return!f||c}))),s.__}function P(e,t){var n=zt(3);!V.__s&&On(n.__H,t)&&(n.__P=!0,n.__=e,n.u=t,re.__H.__h.push(n))}function ve(e,t){var n=zt(
+4);!V.__s&&On(n.__H,t)&&(n.__P=!1,n.__=e,n.u=t,re.__h.push(n))}function U(e){return vt=5,Fe(function(){return{current:e}},[])}function Fe(e,t){var n=zt(7);return On(n.__H,t)&&(n.__=e(),n.__H=t),n.__}function Jt(e,t){return vt=8,Fe(function(){return e},t)}function Vr(e){for(var t,n=[],r=function(){try{gt(t)}catch(s){e?V.__e(s,{__:(t=t.__P)&&t.__v}):(t.__c=function(){throw s},n.push(t))}};t=Qt.shift();)r();Qt=n}function Is(){
+var e;do for(Vr(1);e=jr.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some(gt),t.__h.some(Dn),t.__h=[]}catch(n){t.__h=[],V.__e(n,e.__v)}}while(Qt.length)}V.__k=Vr,
+V.__r=function(e){Dr&&Dr(e);var t=e.__c,n=t.__H;n&&(re==t?t.__h=[]:(n.__h.some(gt),n.__h.some(Dn)),n.__h=[],n.__.some(function(r){r.__N&&(r.__=r.__N),r.u=r.__N=
+void 0})),re=t,Fr=0},V.diffed=function(e){Or&&Or(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&Br(jr.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),re=null},
+V.__c=function(e,t){t.some(function(n){try{n.__h.some(gt),n.__h=n.__h.filter(function(r){return!r.__||Dn(r)})}catch(r){n.__h=[function(){throw r}]}}),Ir&&Ir(e,t)},
+V.unmount=function(e){Ur&&Ur(e);var t,n,r=e.__c;r&&r.__H&&(r.__H.__.some(function(s){try{if(s.__P&&s.__c){if(n===void 0){for(n=e.__;n&&(!n.__c||!n.__c.__P);)n=n.
+__;n=n&&n.__c}s.__P=n,Br(Qt.push(s))}else gt(s)}catch(a){t=a}}),r.__H=void 0,t&&V.__e(t,r.__v))};var Hr=typeof requestAnimationFrame=="function";function Us(e){
+var t=function(){clearTimeout(n),Hr&&cancelAnimationFrame(r),setTimeout(e)},n=setTimeout(t,35),r=Hr&&requestAnimationFrame(t)}function Br(e){e!=1&&qr==V.requestAnimationFrame||
+((qr=V.requestAnimationFrame)||Us)(Is)}function gt(e){var t=e.__c;typeof t=="function"&&(e.__c=void 0,t())}function Dn(e){e.__c=e.__()}function On(e,t){return!e||
+e.length!=t.length||t.some(function(n,r){return!qn(n,e[r])})}function Kr(e,t){return typeof t=="function"?t(e):t}var Hs=Symbol.for("preact-signals");function en(){if(xe>1)xe--;else{var e,t=!1;for((function(){var s=Xt;for(Xt=void 0;s!==void 0;){var a=s.S;if(a.v===s.v)for(var i=a.
+t;i!==void 0;i=i.x)i.i===s.i&&(i.i=a.i);s=s.o}})();_t!==void 0;){var n=_t;for(_t=void 0,Yt++;n!==void 0;){var r=n.u;if(n.u=void 0,n.f&=-3,!(8&n.f)&&Gr(n))try{n.
+c()}catch(s){t||(e=s,t=!0)}n=r}}if(Yt=0,xe--,t)throw e}}function Un(e){if(xe>0)return e();In=++Bs,xe++;try{return e()}finally{en()}}var bt,A=void 0;function je(e){
+var t=A,n=bt;A=void 0,bt=void 0;try{return e()}finally{A=t,bt=n}}var _t=void 0,xe=0,Yt=0,Bs=0,In=0,Xt=void 0,Zt=0;function Wr(e){if(A!==void 0){var t=e.n;if(t===
+void 0||t.t!==A)return t={i:0,S:e,p:A.s,n:void 0,t:A,e:void 0,x:void 0,r:t},A.s!==void 0&&(A.s.n=t),A.s=t,e.n=t,32&A.f&&e.S(t),t;if(t.i===-1)return t.i=0,t.n!==
+void 0&&(t.n.p=t.p,t.p!==void 0&&(t.p.n=t.n),t.p=A.s,t.n=void 0,A.s.n=t,A.s=t),t}}function F(e,t){this.v=e,this.i=0,this.n=void 0,this.t=void 0,this.l=0,this.W=
+t?.watched,this.Z=t?.unwatched,this.name=t?.name}F.prototype.brand=Hs;F.prototype.h=function(){return!0};F.prototype.S=function(e){var t=this,n=this.t;n!==e&&e.
 e===void 0&&(e.x=n,this.t=e,n!==void 0?n.e=e:je(function(){var r;(r=t.W)==null||r.call(t)}))};F.prototype.U=function(e){var t=this;if(this.t!==void 0){var n=e.e,
 r=e.x;n!==void 0&&(n.x=r,e.e=void 0),r!==void 0&&(r.e=n,e.x=void 0),e===this.t&&(this.t=r,r===void 0&&je(function(){var s;(s=t.Z)==null||s.call(t)}))}};F.prototype.
 subscribe=function(e){var t=this;return Se(function(){var n=t.value;je(function(){return e(n)})},{name:"sub"})};F.prototype.valueOf=function(){return this.value};
 F.prototype.toString=function(){return this.value+""};F.prototype.toJSON=function(){return this.value};F.prototype.peek=function(){var e=this;return je(function(){
-return e.value})};Object.defineProperty(F.prototype,"value",{get:function(){var e=Vr(this);return e!==void 0&&(e.i=this.i),this.v},set:function(e){if(e!==this.v){
+return e.value})};Object.defineProperty(F.prototype,"value",{get:function(){var e=Wr(this);return e!==void 0&&(e.i=this.i),this.v},set:function(e){if(e!==this.v){
 if(Yt>100)throw new Error("Cycle detected");(function(n){xe!==0&&Yt===0&&n.l!==In&&(n.l=In,Xt={S:n,v:n.v,i:n.i,o:Xt})})(this),this.v=e,this.i++,Zt++,xe++;try{for(var t=this.
-t;t!==void 0;t=t.x)t.t.N()}finally{en()}}}});function y(e,t){return new F(e,t)}function Kr(e){for(var t=e.s;t!==void 0;t=t.n)if(t.S.i!==t.i||!t.S.h()||t.S.i!==t.
-i)return!0;return!1}function Wr(e){for(var t=e.s;t!==void 0;t=t.n){var n=t.S.n;if(n!==void 0&&(t.r=n),t.S.n=t,t.i=-1,t.n===void 0){e.s=t;break}}}function Gr(e){
+t;t!==void 0;t=t.x)t.t.N()}finally{en()}}}});function y(e,t){return new F(e,t)}function Gr(e){for(var t=e.s;t!==void 0;t=t.n)if(t.S.i!==t.i||!t.S.h()||t.S.i!==t.
+i)return!0;return!1}function Qr(e){for(var t=e.s;t!==void 0;t=t.n){var n=t.S.n;if(n!==void 0&&(t.r=n),t.S.n=t,t.i=-1,t.n===void 0){e.s=t;break}}}function zr(e){
 for(var t=e.s,n=void 0;t!==void 0;){var r=t.p;t.i===-1?(t.S.U(t),r!==void 0&&(r.n=t.n),t.n!==void 0&&(t.n.p=r)):n=t,t.S.n=t.r,t.r!==void 0&&(t.r=void 0),t=r}e.s=
 n}function Ve(e,t){F.call(this,void 0,t),this.x=e,this.s=void 0,this.g=Zt-1,this.f=4}Ve.prototype=new F;Ve.prototype.h=function(){if(this.f&=-3,1&this.f)return!1;
-if((36&this.f)==32||(this.f&=-5,this.g===Zt))return!0;if(this.g=Zt,this.f|=1,this.i>0&&!Kr(this))return this.f&=-2,!0;var e=P;try{Wr(this),P=this;var t=this.x();
-(16&this.f||this.v!==t||this.i===0)&&(this.v=t,this.f&=-17,this.i++)}catch(n){this.v=n,this.f|=16,this.i++}return P=e,Gr(this),this.f&=-2,!0};Ve.prototype.S=function(e){
+if((36&this.f)==32||(this.f&=-5,this.g===Zt))return!0;if(this.g=Zt,this.f|=1,this.i>0&&!Gr(this))return this.f&=-2,!0;var e=A;try{Qr(this),A=this;var t=this.x();
+(16&this.f||this.v!==t||this.i===0)&&(this.v=t,this.f&=-17,this.i++)}catch(n){this.v=n,this.f|=16,this.i++}return A=e,zr(this),this.f&=-2,!0};Ve.prototype.S=function(e){
 if(this.t===void 0){this.f|=36;for(var t=this.s;t!==void 0;t=t.n)t.S.S(t)}F.prototype.S.call(this,e)};Ve.prototype.U=function(e){if(this.t!==void 0&&(F.prototype.
 U.call(this,e),this.t===void 0)){this.f&=-33;for(var t=this.s;t!==void 0;t=t.n)t.S.U(t)}};Ve.prototype.N=function(){if(!(2&this.f)){this.f|=6;for(var e=this.t;e!==
-void 0;e=e.x)e.t.N()}};Object.defineProperty(Ve.prototype,"value",{get:function(){if(1&this.f)throw new Error("Cycle detected");var e=Vr(this);if(this.h(),e!==void 0&&
-(e.i=this.i),16&this.f)throw this.v;return this.v}});function be(e,t){return new Ve(e,t)}function Qr(e){var t=e.j;if(e.j=void 0,typeof t=="function"){xe++;var n=P;
-P=void 0;try{t()}catch(r){throw e.f&=-2,e.f|=8,Hn(e),r}finally{P=n,en()}}}function Hn(e){for(var t=e.s;t!==void 0;t=t.n)t.S.U(t);e.x=void 0,e.s=void 0,Qr(e)}function Is(e){
-if(P!==this)throw new Error("Out-of-order effect");Gr(this),P=e,this.f&=-2;try{8&this.f&&Hn(this)}finally{en()}}function rt(e,t){this.x=e,this.j=void 0,this.s=void 0,
-this.u=void 0,this.f=32,this.name=t?.name,vt&&vt.push(this)}rt.prototype.c=function(){var e=this.S();try{if(8&this.f||this.x===void 0)return;var t=this.x();typeof t==
-"function"&&(this.j=t)}finally{e()}};rt.prototype.S=function(){if(1&this.f)throw new Error("Cycle detected");this.f|=1,this.f&=-9,Qr(this),Wr(this),xe++;var e=P;
-return P=this,Is.bind(this,e)};rt.prototype.N=function(){2&this.f||(this.f|=2,this.u=bt,bt=this)};rt.prototype.d=function(){this.f|=8,1&this.f||Hn(this)};rt.prototype.
-dispose=function(){this.d()};function Se(e,t){var n=new rt(e,t);try{n.c()}catch(s){throw n.d(),s}var r=n.d.bind(n);return r[Symbol.dispose]=r,r}var zr,nn,tn,Us=typeof window<"u"&&!!window.__PREACT_SIGNALS_DEVTOOLS__;var Jr=[];Se(function(){zr=this.N})();function ot(e,t){C[e]=t.bind(null,C[e]||function(){})}function _t(e){if(tn){var t=tn;tn=void 0,t()}tn=e&&e.S()}function Yr(e){
-var t=this,n=e.data,r=Bs(n);r.name="ReactiveDom",r.value=n;var s=Fe(function(){for(var l=t,u=t.__v;u=u.__;)if(u.__c){u.__c.__$f|=4;break}var f=be(function(){var d=r.
-value.value;return d===0?0:d===!0?"":d||""}),c=be(function(){return!Array.isArray(f.value)&&!Rn(f.value)}),p=Se(function(){if(this.N=Xr,c.value){var d=f.value;l.
+void 0;e=e.x)e.t.N()}};Object.defineProperty(Ve.prototype,"value",{get:function(){if(1&this.f)throw new Error("Cycle detected");var e=Wr(this);if(this.h(),e!==void 0&&
+(e.i=this.i),16&this.f)throw this.v;return this.v}});function be(e,t){return new Ve(e,t)}function Jr(e){var t=e.j;if(e.j=void 0,typeof t=="function"){xe++;var n=A;
+A=void 0;try{t()}catch(r){throw e.f&=-2,e.f|=8,Hn(e),r}finally{A=n,en()}}}function Hn(e){for(var t=e.s;t!==void 0;t=t.n)t.S.U(t);e.x=void 0,e.s=void 0,Jr(e)}function Fs(e){
+if(A!==this)throw new Error("Out-of-order effect");zr(this),A=e,this.f&=-2;try{8&this.f&&Hn(this)}finally{en()}}function ot(e,t){this.x=e,this.j=void 0,this.s=void 0,
+this.u=void 0,this.f=32,this.name=t?.name,bt&&bt.push(this)}ot.prototype.c=function(){var e=this.S();try{if(8&this.f||this.x===void 0)return;var t=this.x();typeof t==
+"function"&&(this.j=t)}finally{e()}};ot.prototype.S=function(){if(1&this.f)throw new Error("Cycle detected");this.f|=1,this.f&=-9,Jr(this),Qr(this),xe++;var e=A;
+return A=this,Fs.bind(this,e)};ot.prototype.N=function(){2&this.f||(this.f|=2,this.u=_t,_t=this)};ot.prototype.d=function(){this.f|=8,1&this.f||Hn(this)};ot.prototype.
+dispose=function(){this.d()};function Se(e,t){var n=new ot(e,t);try{n.c()}catch(s){throw n.d(),s}var r=n.d.bind(n);return r[Symbol.dispose]=r,r}var Yr,nn,tn,js=typeof window<"u"&&!!window.__PREACT_SIGNALS_DEVTOOLS__;var Xr=[];Se(function(){Yr=this.N})();function st(e,t){C[e]=t.bind(null,C[e]||function(){})}function yt(e){if(tn){var t=tn;tn=void 0,t()}tn=e&&e.S()}function Zr(e){
+var t=this,n=e.data,r=Ks(n);r.name="ReactiveDom",r.value=n;var s=Fe(function(){for(var l=t,u=t.__v;u=u.__;)if(u.__c){u.__c.__$f|=4;break}var f=be(function(){var d=r.
+value.value;return d===0?0:d===!0?"":d||""}),c=be(function(){return!Array.isArray(f.value)&&!Rn(f.value)}),p=Se(function(){if(this.N=eo,c.value){var d=f.value;l.
 __v&&l.__v.__e&&l.__v.__e.nodeType===3&&(l.__v.__e.data=d)}}),m=t.__$u.d;return t.__$u.d=function(){p(),m.call(this)},[c,f]},[]),a=s[0],i=s[1];return a.value?i.
-peek():i.value}Yr.displayName="ReactiveTextNode";Object.defineProperties(F.prototype,{constructor:{configurable:!0,value:Cr(S,null).constructor},type:{configurable:!0,
-value:Yr},props:{configurable:!0,get:function(){var e=this;return{data:{get value(){return e.value}}}}},__b:{configurable:!0,value:1}});ot("__b",function(e,t){if(_t(),
+peek():i.value}Zr.displayName="ReactiveTextNode";Object.defineProperties(F.prototype,{constructor:{configurable:!0,value:$r(S,null).constructor},type:{configurable:!0,
+value:Zr},props:{configurable:!0,get:function(){var e=this;return{data:{get value(){return e.value}}}}},__b:{configurable:!0,value:1}});st("__b",function(e,t){if(yt(),
 nn=void 0,typeof t.type=="string"){var n,r=t.props;for(var s in r)if(s!=="children"){var a=r[s];a instanceof F&&(n||(t.__np=n={}),n[s]=a,r[s]=a.peek())}}e(t)});
-ot("__r",function(e,t){if(e(t),t.type!==S){_t();var n,r=t.__c;r&&(r.__$f&=-2,(n=r.__$u)===void 0&&(r.__$u=n=(function(s,a){var i;return Se(function(){i=this},{name:a}),
-i.c=s,i})((function(s){return function(){var a;Us&&((a=this.y)==null||a.call(this)),s.__$f|=1,s.setState({})}})(r),typeof t.type=="function"?t.type.displayName||
-t.type.name:""))),nn=r,_t(n)}});ot("__e",function(e,t,n,r){_t(),nn=void 0,e(t,n,r)});ot("diffed",function(e,t){_t(),nn=void 0;var n;if(typeof t.type=="string"&&
+st("__r",function(e,t){if(e(t),t.type!==S){yt();var n,r=t.__c;r&&(r.__$f&=-2,(n=r.__$u)===void 0&&(r.__$u=n=(function(s,a){var i;return Se(function(){i=this},{name:a}),
+i.c=s,i})((function(s){return function(){var a;js&&((a=this.y)==null||a.call(this)),s.__$f|=1,s.setState({})}})(r),typeof t.type=="function"?t.type.displayName||
+t.type.name:""))),nn=r,yt(n)}});st("__e",function(e,t,n,r){yt(),nn=void 0,e(t,n,r)});st("diffed",function(e,t){yt(),nn=void 0;var n;if(typeof t.type=="string"&&
 (n=t.__e)){var r=t.__np,s=t.props,a=n.U;if(a)for(var i in a){var l=a[i];l===void 0||r&&i in r||(l.d(),a[i]=void 0)}if(r){a||(a={},n.U=a);for(var u in r){var f=a[u],
-c=r[u];f===void 0?(f=Hs(n,u,c,s),a[u]=f):f.o(c,s)}}}e(t)});function Hs(e,t,n,r){var s=t in e&&e.ownerSVGElement===void 0,a=y(n);return{o:function(i,l){a.value=i,
-r=l},d:Se(function(){this.N=Xr;var i=a.value.value;r[t]!==i&&(r[t]=i,s?e[t]=i:i!=null&&(i!==!1||t[4]==="-")?e.setAttribute(t,i):e.removeAttribute(t))})}}ot("unm\
+c=r[u];f===void 0?(f=Vs(n,u,c,s),a[u]=f):f.o(c,s)}}}e(t)});function Vs(e,t,n,r){var s=t in e&&e.ownerSVGElement===void 0,a=y(n);return{o:function(i,l){a.value=i,
+r=l},d:Se(function(){this.N=eo;var i=a.value.value;r[t]!==i&&(r[t]=i,s?e[t]=i:i!=null&&(i!==!1||t[4]==="-")?e.setAttribute(t,i):e.removeAttribute(t))})}}st("unm\
 ount",function(e,t){if(typeof t.type=="string"){var n=t.__e;if(n){var r=n.U;if(r){n.U=void 0;for(var s in r){var a=r[s];a&&a.d()}}}var i=t.__np;if(i){var l=t.props;
-for(var u in i)l[u]=i[u]}t.__np=void 0}else{var f=t.__c;if(f){f.__$f|=8;var c=f.__$u;c&&(f.__$u=void 0,c.d())}}e(t)});ot("__h",function(e,t,n,r){r<3&&(t.__$f|=2),
-e(t,n,r)});nt.prototype.shouldComponentUpdate=function(e,t){if(this.__R)return!0;var n=this.__$u,r=n&&n.s!==void 0;for(var s in t)return!0;if(this.__f||typeof this.
+for(var u in i)l[u]=i[u]}t.__np=void 0}else{var f=t.__c;if(f){f.__$f|=8;var c=f.__$u;c&&(f.__$u=void 0,c.d())}}e(t)});st("__h",function(e,t,n,r){r<3&&(t.__$f|=2),
+e(t,n,r)});rt.prototype.shouldComponentUpdate=function(e,t){if(this.__R)return!0;var n=this.__$u,r=n&&n.s!==void 0;for(var s in t)return!0;if(this.__f||typeof this.
 u=="boolean"&&this.u===!0){var a=2&this.__$f;if(!(r||a||4&this.__$f)||1&this.__$f)return!0}else if(!(r||4&this.__$f)||3&this.__$f)return!0;for(var i in e)if(i!==
-"__source"&&e[i]!==this.props[i])return!0;for(var l in this.props)if(!(l in e))return!0;return!1};function Bs(e,t){return Fe(function(){return y(e,t)},[])}var Fs=function(e){queueMicrotask(function(){queueMicrotask(e)})};function js(){Un(function(){for(var e;e=Jr.shift();)zr.call(e)})}function Xr(){Jr.push(this)===1&&(C.requestAnimationFrame||Fs)(js)}function Zr(e){let t=new Map;for(let n of e.split(`
+"__source"&&e[i]!==this.props[i])return!0;for(var l in this.props)if(!(l in e))return!0;return!1};function Ks(e,t){return Fe(function(){return y(e,t)},[])}var Ws=function(e){queueMicrotask(function(){queueMicrotask(e)})};function Gs(){Un(function(){for(var e;e=Xr.shift();)Yr.call(e)})}function eo(){Xr.push(this)===1&&(C.requestAnimationFrame||Ws)(Gs)}function to(e){let t=new Map;for(let n of e.split(`
 `)){let r=n.lastIndexOf(" ");r>0&&!n.startsWith("#")&&t.set(n.slice(0,r),Number(n.slice(r+1)))}return t}function*rn(e,t){for(let[n,r]of e)n===t?yield["",r]:n.startsWith(
-`${t}{`)&&(yield[n.slice(t.length+1,-1),r])}var Bn=(e,t)=>new RegExp(`(?:^|,)${t}="((?:[^"\\\\]|\\\\.)*)"`).exec(e)?.[1]??"";function eo(e,t,n,r,s){let a=[];for(let[
+`${t}{`)&&(yield[n.slice(t.length+1,-1),r])}var Bn=(e,t)=>new RegExp(`(?:^|,)${t}="((?:[^"\\\\]|\\\\.)*)"`).exec(e)?.[1]??"";function no(e,t,n,r,s){let a=[];for(let[
 f,c]of rn(n,`${r}_bucket`)){if(!f.includes(s))continue;let p=Bn(f,"le"),m=c-(t.get(`${r}_bucket{${f}}`)??0);a.push([p==="+Inf"?1/0:Number(p),m])}a.sort((f,c)=>f[0]-
-c[0]);let i=a.at(-1)?.[1]??0;if(i<=0)return NaN;let[l,u]=[0,0];for(let[f,c]of a){if(c>=i*e)return f===1/0?l:l+(f-l)*(i*e-u)/Math.max(1,c-u);[l,u]=[f,c]}return l}var Le=y(null),G=class extends Error{constructor(n,r){super(r);this.status=n}status},Ke=class extends Error{},Vs={401:"Permission denied.",404:"This node does n\
+c[0]);let i=a.at(-1)?.[1]??0;if(i<=0)return NaN;let[l,u]=[0,0];for(let[f,c]of a){if(c>=i*e)return f===1/0?l:l+(f-l)*(i*e-u)/Math.max(1,c-u);[l,u]=[f,c]}return l}var Le=y(null),G=class extends Error{constructor(n,r){super(r);this.status=n}status},Ke=class extends Error{},Qs={401:"Permission denied.",404:"This node does n\
 ot support this operation.",503:"The node is overloaded or has no leader."};function Fn(){let e=Le.value;if(!e)return{};let t=new TextEncoder().encode(`${e.name}\
 :${e.password}`);return{authorization:`Basic ${btoa(String.fromCharCode(...t))}`}}async function K(e,t={}){let n;try{n=await fetch(e,{...t,headers:{"x-quorlite-\
 console":"1",...Fn(),...t.headers},credentials:Le.value?"omit":"same-origin",cache:"no-store"})}catch(s){throw t.signal?.aborted?s:new Ke("The node is unreachab\
-le.")}if(n.ok)return n;let r=(await n.text().catch(()=>"")).trim();throw new G(n.status,r||Vs[n.status]||`The node returned HTTP ${n.status}.`)}async function _e(e,t){
-return(await K(e,t)).json()}async function*to(e){let t=e.body?.pipeThrough(new TextDecoderStream).getReader();for(let n="";t;){let{value:r="",done:s}=await t.read(),
+le.")}if(n.ok)return n;let r=(await n.text().catch(()=>"")).trim();throw new G(n.status,r||Qs[n.status]||`The node returned HTTP ${n.status}.`)}async function _e(e,t){
+return(await K(e,t)).json()}async function*ro(e){let t=e.body?.pipeThrough(new TextDecoderStream).getReader();for(let n="";t;){let{value:r="",done:s}=await t.read(),
 a=(n+r).split(`
 `);if(n=s?"":a.pop()??"",yield*a.filter(i=>i!==""),s)return}}function on(e,t={}){let n=s=>`'${s.replaceAll("'","'\\''")}'`,r=["curl"];return t.method&&r.push("-\
 X",t.method),t.type&&r.push("-H",n(`Content-Type: ${t.type}`)),t.body!==void 0&&r.push("--data-binary",n(t.body)),[...r,n(new URL(e,location.href).href)].join("\
- ")}function Ks(e,t,n){let{execute_duration_buckets:r,follower_lag_entries:s,resident_memory_bytes:a,raft_is_leader:i,...l}=e,u=new Map(Object.entries(l).map(([c,p])=>[
+ ")}function zs(e,t,n){let{execute_duration_buckets:r,follower_lag_entries:s,resident_memory_bytes:a,raft_is_leader:i,...l}=e,u=new Map(Object.entries(l).map(([c,p])=>[
 `quorlite_${c}`,p]));u.set("at",n).set("process_resident_memory_bytes",a).set("quorlite_raft_is_leader",Number(i));for(let[c,p]of s)u.set(`quorlite_raft_followe\
 r_lag_entries{follower="${c}"}`,p);let f=0;return r.forEach((c,p)=>{f+=c;let m=t[p];u.set(`quorlite_request_duration_seconds_bucket{operation="execute",le="${m===
-void 0?"+Inf":m/1e6}"}`,f)}),u}async function no(){let{step_s:e,bounds_us:t,samples:n}=await _e("/quorlite/history"),r=Date.now()/1e3;return n.map((s,a)=>Ks(s,t,
-r-(n.length-1-a)*e))}var st=3,ce=300,Ws=5,ro=(e,t)=>[...rn(e,t)].reduce((n,[,r])=>n+r,0);function jn(e){let t=e.at(-1),n=e.at(-2),r=e.at(-1-Ws)??e[0],s={writes:NaN,reads:NaN,p50:NaN,
-p99:NaN,lag:{},log:NaN,database:NaN,memory:NaN};if(!t)return s;let a=d=>d?.get("at")??0,[i,l]=n&&a(t)-a(n)<st/2?[n,e.at(-3)]:[t,n],u=d=>{let h=l?ro(i,d)-ro(l,d):
-NaN;return h<0?NaN:h/(a(i)-a(l))},f=d=>r&&r!==t?eo(d,r,t,"quorlite_request_duration_seconds",'operation="execute"')*1e3:NaN,c=t.get("quorlite_raft_is_leader")===
+void 0?"+Inf":m/1e6}"}`,f)}),u}async function oo(){let{step_s:e,bounds_us:t,samples:n}=await _e("/quorlite/history"),r=Date.now()/1e3;return n.map((s,a)=>zs(s,t,
+r-(n.length-1-a)*e))}var at=3,de=300,Js=5,so=(e,t)=>[...rn(e,t)].reduce((n,[,r])=>n+r,0);function jn(e){let t=e.at(-1),n=e.at(-2),r=e.at(-1-Js)??e[0],s={writes:NaN,reads:NaN,p50:NaN,
+p99:NaN,lag:{},log:NaN,database:NaN,memory:NaN};if(!t)return s;let a=d=>d?.get("at")??0,[i,l]=n&&a(t)-a(n)<at/2?[n,e.at(-3)]:[t,n],u=d=>{let h=l?so(i,d)-so(l,d):
+NaN;return h<0?NaN:h/(a(i)-a(l))},f=d=>r&&r!==t?no(d,r,t,"quorlite_request_duration_seconds",'operation="execute"')*1e3:NaN,c=t.get("quorlite_raft_is_leader")===
 1,p=(t.get("quorlite_raft_committed_index")??NaN)-(t.get("quorlite_raft_applied_index")??NaN),m=[...rn(t,"quorlite_raft_follower_lag_entries")];return{writes:u(
 "quorlite_applied_entries_total"),reads:u("quorlite_reads_total"),p50:c?f(.5):NaN,p99:c?f(.99):NaN,lag:c?Object.fromEntries(m.map(([d,h])=>[Bn(d,"follower"),h])):
 {"":p},log:t.get("quorlite_log_bytes")??NaN,database:(t.get("quorlite_database_bytes")??NaN)+(t.get("quorlite_wal_bytes")??0),memory:t.get("process_resident_mem\
-ory_bytes")??NaN}}var Gs=[["queue","queue"],["flush","local fsync"],["replicate","replication to a quorum"],["apply","SQL execution"],["reply","response"]];function oo(e,t){
-let n="quorlite_write_stage_duration_seconds";return Gs.flatMap(([r,s])=>{let a=`{stage="${r}"}`,i=f=>(t.get(`${n}_${f}${a}`)??0)-(e.get(`${n}_${f}${a}`)??0),[l,
-u]=[i("sum"),i("count")];return u>0?[{name:s,ms:l/u*1e3}]:[]})}var L=y(null),H=y([]),Ne=y(null),Kn=y(null),We=y([]),Ee=y({user:null,permissions:["all"]}),Me=y(!1),A=y(null),yt=new Map,Vn=new Map,$=be(()=>L.value?.store.node_id??
-""),X=be(()=>H.value.find(e=>e.leader&&e.reachable)?.id??L.value?.store.leader?.node_id??""),de=be(()=>$.value!==""&&X.value===$.value),Ge=be(()=>L.value!==null&&
-X.value===""&&A.value===null),q=e=>Ee.value.permissions.some(t=>t==="all"||t===e),Qs=2e3,zs=5e3,wt=be(()=>Math.max(L.value?.store.raft?.commit_index??0,...H.value.
-filter(e=>!e.quarantine).map(e=>e.applied_index??0)));function xt(e){if(e.leader&&e.reachable)return 0;let t=Ne.value?.get(`quorlite_raft_follower_lag_entries{f\
-ollower="${e.id}"}`),n=e.applied_index&&wt.value-e.applied_index;return e.quarantine?n:t??n}function Js(e){let t=Date.now();for(let n of e){let r=n.reachable?n.
-quarantine?"quarantine":"":"unreachable";r?yt.get(n.id)?.kind!==r&&yt.set(n.id,{kind:r,since:t}):yt.delete(n.id)}H.value=e;for(let n of e){let r=xt(n),s=(Vn.get(
+ory_bytes")??NaN}}var Ys=[["queue","queue"],["flush","local fsync"],["replicate","replication to a quorum"],["apply","SQL execution"],["reply","response"]];function ao(e,t){
+let n="quorlite_write_stage_duration_seconds";return Ys.flatMap(([r,s])=>{let a=`{stage="${r}"}`,i=f=>(t.get(`${n}_${f}${a}`)??0)-(e.get(`${n}_${f}${a}`)??0),[l,
+u]=[i("sum"),i("count")];return u>0?[{name:s,ms:l/u*1e3}]:[]})}var L=y(null),H=y([]),Ne=y(null),Kn=y(null),We=y([]),Ee=y({user:null,permissions:["all"]}),Me=y(!1),M=y(null),wt=new Map,Vn=new Map,$=be(()=>L.value?.store.node_id??
+""),X=be(()=>H.value.find(e=>e.leader&&e.reachable)?.id??L.value?.store.leader?.node_id??""),fe=be(()=>$.value!==""&&X.value===$.value),Ge=be(()=>L.value!==null&&
+X.value===""&&M.value===null),q=e=>Ee.value.permissions.some(t=>t==="all"||t===e),Xs=2e3,Zs=5e3,xt=be(()=>Math.max(L.value?.store.raft?.commit_index??0,...H.value.
+filter(e=>!e.quarantine).map(e=>e.applied_index??0)));function St(e){if(e.leader&&e.reachable)return 0;let t=Ne.value?.get(`quorlite_raft_follower_lag_entries{f\
+ollower="${e.id}"}`),n=e.applied_index&&xt.value-e.applied_index;return e.quarantine?n:t??n}function ea(e){let t=Date.now();for(let n of e){let r=n.reachable?n.
+quarantine?"quarantine":"":"unreachable";r?wt.get(n.id)?.kind!==r&&wt.set(n.id,{kind:r,since:t}):wt.delete(n.id)}H.value=e;for(let n of e){let r=St(n),s=(Vn.get(
 n.id)??[]).filter(({at:a})=>t-a<3e4);r!==void 0&&Vn.set(n.id,[...s,{at:t,behind:r}])}}function sn(e){let t=Vn.get(e)??[],[n,r]=[t[0],t.at(-1)];if(!n||!r||r.behind<=
-100||r.at-n.at<4e3)return;let s=(n.behind-r.behind)*1e3/(r.at-n.at);return s>0?r.behind/s:void 0}async function io(){let[e,t]=await Promise.all([_e("/nodes?nonv\
-oters&ver=2&timeout=2s").catch(n=>{if(n instanceof G&&n.status===503)return{nodes:[]};throw n}),_e("/status")]);L.value=t,Js(e.nodes)}var at=[],Ys='quorlite_wri\
-te_stage_duration_seconds_count{stage="apply"}',Xs=60/st+1;async function Zs(){let e=Zr(await(await K("/metrics")).text());e.set("at",Date.now()/1e3),Ne.value=e,
-We.value=[...We.value,lo(e)].slice(-ce),Kn.value=at.find(t=>t.has(Ys))??null}function lo(e){return at.push(e),at.length>Xs&&at.shift(),jn(at)}function ea(e){at.
-length=0;let t=Array.from({length:Math.min(ce,e)},()=>jn([]));We.value=[...We.value,...t].slice(-ce)}function so(e,t,n=()=>{}){let r=0,s=Date.now(),a=async()=>{
-let u=Math.round((Date.now()-s)/e)-1;u>0&&n(u),s=Date.now();try{await t(),A.value=null}catch(f){f instanceof Ke&&(A.value??=Date.now()),f instanceof G&&f.status===
-401&&(Me.value=!0)}i()},i=()=>{clearTimeout(r),!(document.hidden||Me.value)&&(r=setTimeout(a,A.value?Math.min(e,Qs):e))},l=()=>{clearTimeout(r),!document.hidden&&
-!Me.value&&a()};document.addEventListener("visibilitychange",l),Me.subscribe(()=>je(l))}var uo=()=>io().catch(()=>{});async function ao(){Ee.value=await _e("/qu\
-orlite/me").catch(e=>(e instanceof G&&e.status===401&&(Le.value=null),Ee.value)),Me.value=!q("status")}async function co(){await ao(),Me.value||(We.value=(await no().
-catch(()=>[])).map(lo)),so(zs,io),so(st*1e3,Zs,ea),Le.subscribe(e=>{e&&ao()})}var ta=new Intl.NumberFormat("en-US"),T=e=>ta.format(Math.round(e)),Q=(e,t,n=`${t}s`)=>`${T(e)} ${e===1?t:n}`;function an(e){return e<.01?`${(e*1e3).toFixed(1)}\
+100||r.at-n.at<4e3)return;let s=(n.behind-r.behind)*1e3/(r.at-n.at);return s>0?r.behind/s:void 0}async function uo(){let[e,t]=await Promise.all([_e("/nodes?nonv\
+oters&ver=2&timeout=2s").catch(n=>{if(n instanceof G&&n.status===503)return{nodes:[]};throw n}),_e("/status")]);L.value=t,ea(e.nodes)}var it=[],ta='quorlite_wri\
+te_stage_duration_seconds_count{stage="apply"}',na=60/at+1;async function ra(){let e=to(await(await K("/metrics")).text());e.set("at",Date.now()/1e3),Ne.value=e,
+We.value=[...We.value,co(e)].slice(-de),Kn.value=it.find(t=>t.has(ta))??null}function co(e){return it.push(e),it.length>na&&it.shift(),jn(it)}function oa(e){it.
+length=0;let t=Array.from({length:Math.min(de,e)},()=>jn([]));We.value=[...We.value,...t].slice(-de)}function io(e,t,n=()=>{}){let r=0,s=Date.now(),a=async()=>{
+let u=Math.round((Date.now()-s)/e)-1;u>0&&n(u),s=Date.now();try{await t(),M.value=null}catch(f){f instanceof Ke&&(M.value??=Date.now()),f instanceof G&&f.status===
+401&&(Me.value=!0)}i()},i=()=>{clearTimeout(r),!(document.hidden||Me.value)&&(r=setTimeout(a,M.value?Math.min(e,Xs):e))},l=()=>{clearTimeout(r),!document.hidden&&
+!Me.value&&a()};document.addEventListener("visibilitychange",l),Me.subscribe(()=>je(l))}var fo=()=>uo().catch(()=>{});async function lo(){Ee.value=await _e("/qu\
+orlite/me").catch(e=>(e instanceof G&&e.status===401&&(Le.value=null),Ee.value)),Me.value=!q("status")}async function po(){await lo(),Me.value||(We.value=(await oo().
+catch(()=>[])).map(co)),io(Zs,uo),io(at*1e3,ra,oa),Le.subscribe(e=>{e&&lo()})}var sa=new Intl.NumberFormat("en-US"),T=e=>sa.format(Math.round(e)),Q=(e,t,n=`${t}s`)=>`${T(e)} ${e===1?t:n}`;function an(e){return e<.01?`${(e*1e3).toFixed(1)}\
  ms`:e<1?`${Math.round(e*1e3)} ms`:e<100?`${e.toFixed(1)} s`:Z(e)}function Z(e){return e<90?`${Math.max(1,Math.round(e))} s`:e<5400?`${Math.round(e/60)} min`:e<
-36*3600?`${Math.round(e/3600)} h`:`${Math.round(e/86400)} days`}var fo=["B","kB","MB","GB","TB"];function Et(e){let t=0;for(;e>=1e3&&t<fo.length-1;t++)e/=1e3;return`${t===
-0||e>=100?Math.round(e):e.toPrecision(3)} ${fo[t]}`}var St=e=>String(e).padStart(2,"0");function Qe(e){let t=new Date(e),n=`${St(t.getHours())}:${St(t.getMinutes())}`,
-r=`${t.getFullYear()}-${St(t.getMonth()+1)}-${St(t.getDate())}`;return t.toDateString()===new Date().toDateString()?n:`${r} ${n}`}var kt=e=>`${Qe(e)}:${St(new Date(
-e).getSeconds())}`;function Ct(e,t="and"){return e.length<2?e[0]??"":`${e.slice(0,-1).join(", ")} ${t} ${e.at(-1)}`}var na=5,Wn=1e3,ra=["zero","one","two","three","four"],oa=e=>e.voter||e.catching_up===!0;function it(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[
-...e.matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,r,s])=>n+Number(r)*(t[s??""]??0),0)}function po(e){return sa(e)??aa(e)??ia(e)??la(e)??ua(e)??ca(e)??da(
-e)??fa(e)??pa(e)}function sa({offlineSince:e,localId:t}){if(e===null)return;let n=`The connection was lost at ${Qe(e)}. Showing the last known state, and retryi\
-ng every 2 s.`;return{level:"critical",title:`The console cannot reach ${t||"the node"}.`,text:n,showOtherConsoles:!0}}function aa({isStatusDenied:e}){return e?
-{level:"",title:"You cannot view the cluster status.",text:"This requires the status permission."}:void 0}function ia({status:e,leader:t,members:n}){if(!e)return{
+36*3600?`${Math.round(e/3600)} h`:`${Math.round(e/86400)} days`}var mo=["B","kB","MB","GB","TB"];function kt(e){let t=0;for(;e>=1e3&&t<mo.length-1;t++)e/=1e3;return`${t===
+0||e>=100?Math.round(e):e.toPrecision(3)} ${mo[t]}`}var Et=e=>String(e).padStart(2,"0");function Qe(e){let t=new Date(e),n=`${Et(t.getHours())}:${Et(t.getMinutes())}`,
+r=`${t.getFullYear()}-${Et(t.getMonth()+1)}-${Et(t.getDate())}`;return t.toDateString()===new Date().toDateString()?n:`${r} ${n}`}var Ct=e=>`${Qe(e)}:${Et(new Date(
+e).getSeconds())}`;function ze(e,t="and"){return e.length<2?e[0]??"":`${e.slice(0,-1).join(", ")} ${t} ${e.at(-1)}`}var aa=5,Wn=1e3,ia=["zero","one","two","three","four"],la=e=>e.voter||e.catching_up===!0;function lt(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[
+...e.matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,r,s])=>n+Number(r)*(t[s??""]??0),0)}function ho(e){return ua(e)??ca(e)??da(e)??fa(e)??pa(e)??ma(e)??ha(
+e)??ga(e)??va(e)}function ua({offlineSince:e,localId:t}){if(e===null)return;let n=`The connection was lost at ${Qe(e)}. Showing the last known state, and retryi\
+ng every 2 s.`;return{level:"critical",title:`The console cannot reach ${t||"the node"}.`,text:n,showOtherConsoles:!0}}function ca({isStatusDenied:e}){return e?
+{level:"",title:"You cannot view the cluster status.",text:"This requires the status permission."}:void 0}function da({status:e,leader:t,members:n}){if(!e)return{
 level:"",title:"Loading\u2026",text:""};if(!e.store.open)return{level:"warn",title:"This node is starting.",text:"Its database is not open yet."};if(t)return;let r=n.
 filter(f=>f.voter),s=r.filter(f=>!f.reachable),i=Math.floor(r.length/2)+1-(r.length-s.length),l="Reads at level none still work on this node.";if(i<=0)return{level:"\
-critical",title:"No leader: writes are unavailable.",text:`An election is in progress, which takes about a second. ${l}`};let u=`Start ${Ct(s.map(f=>f.id),"or")}\
+critical",title:"No leader: writes are unavailable.",text:`An election is in progress, which takes about a second. ${l}`};let u=`Start ${ze(s.map(f=>f.id),"or")}\
  to restore the quorum${s.length===1?"":` (${i} needed)`}.`;return{level:"critical",title:"No leader: writes are unavailable.",text:`${s.length} of ${r.length} \
-voters are unreachable. ${u} ${l}`}}function la({members:e}){let t=e.filter(r=>!r.reachable);return t.length===0?void 0:{level:"warn",title:`${Ct(t.map(r=>r.id))}\
- ${t.length===1?"is":"are"} unreachable.`,text:t.some(r=>r.voter)?`Writes are still available. ${mo(e)}`:"Writes are still available, and all voters are up."}}function mo(e){
+voters are unreachable. ${u} ${l}`}}function fa({members:e}){let t=e.filter(r=>!r.reachable);return t.length===0?void 0:{level:"warn",title:`${ze(t.map(r=>r.id))}\
+ ${t.length===1?"is":"are"} unreachable.`,text:t.some(r=>r.voter)?`Writes are still available. ${go(e)}`:"Writes are still available, and all voters are up."}}function go(e){
 let t=e.filter(a=>a.voter),n=t.filter(a=>a.reachable).length,r=n-Math.floor(t.length/2)-1,s=n===t.length;return r<=0?s?"If any voter fails, writes will stop.":"\
-If one more voter fails, writes will stop.":`The cluster can tolerate ${ra[r]??r} ${s?"":"more "}voter ${r===1?"failure":"failures"}.`}function ua({members:e,status:t,
+If one more voter fails, writes will stop.":`The cluster can tolerate ${ia[r]??r} ${s?"":"more "}voter ${r===1?"failure":"failures"}.`}function pa({members:e,status:t,
 localId:n}){let r=e.filter(l=>l.quarantine),s=r[0];if(!s)return;let a=e.filter(l=>l.voter&&!l.quarantine&&l.reachable).map(l=>l.id),i=s.id===n&&t?.store.divergence?.
-quarantined?" Reads are forwarded to the leader.":"";return{level:"warn",title:`${Ct(r.map(l=>l.id))} ${r.length===1?"is":"are"} quarantined: ${r.length===1?"it\
-s":"their"} data is corrupt or has diverged.`,text:`${Ct(a)} ${a.length===1?"is":"are"} still serving requests. ${s.id} will resync automatically.${i}`}}function ca({
+quarantined?" Reads are forwarded to the leader.":"";return{level:"warn",title:`${ze(r.map(l=>l.id))} ${r.length===1?"is":"are"} quarantined: ${r.length===1?"it\
+s":"their"} data is corrupt or has diverged.`,text:`${ze(a)} ${a.length===1?"is":"are"} still serving requests. ${s.id} will resync automatically.${i}`}}function ma({
 status:e}){let t=e?.store.divergence;return t&&t.alarms>0&&t.last_alarm?{level:"warn",title:"Replica divergence was detected.",text:`${t.last_alarm}. Run a cons\
-istency check to see whether the replicas still differ.`}:void 0}function da({status:e}){let t=e?.store.raft,n=t?.applying_index?it(t.apply_duration):0;return!t||
-n<na?void 0:{level:"warn",title:`Entry ${T(t.applying_index)} has been running for ${Z(n)}.`,text:"This node applies later writes after the entry has finished."}}
-function fa({disk:e,localId:t}){if(!e||e.free>=e.watermark*4)return;let n=e.free<e.watermark,r=`${T(e.free/1e6)} MB free. `;return n?{level:"critical",title:`${t}\
+istency check to see whether the replicas still differ.`}:void 0}function ha({status:e}){let t=e?.store.raft,n=t?.applying_index?lt(t.apply_duration):0;return!t||
+n<aa?void 0:{level:"warn",title:`Entry ${T(t.applying_index)} has been running for ${Z(n)}.`,text:"This node applies later writes after the entry has finished."}}
+function ga({disk:e,localId:t}){if(!e||e.free>=e.watermark*4)return;let n=e.free<e.watermark,r=`${T(e.free/1e6)} MB free. `;return n?{level:"critical",title:`${t}\
 's disk is nearly full: writes are rejected.`,text:`${r}Free up disk space, and writes will resume automatically.`}:{level:"warn",title:`${t}'s disk is nearly f\
-ull.`,text:`${r}Writes are rejected below ${T(e.watermark/1e6)} MB.`}}function pa(e){let{members:t,leader:n}=e,r=t.filter(oa),a=t.filter(l=>l.catching_up||(e.lagOf(
+ull.`,text:`${r}Writes are rejected below ${T(e.watermark/1e6)} MB.`}}function va(e){let{members:t,leader:n}=e,r=t.filter(la),a=t.filter(l=>l.catching_up||(e.lagOf(
 l)??0)>Wn).map(l=>{let u=e.catchUpSeconds(l.id);return`${l.id} is catching up${u?`, about ${Z(u)} left`:""}.`});return r.length<=1?{level:"",title:`${n} is the \
 only voter: there is no fault tolerance.`,text:["Add two more nodes to tolerate one failure.",...a].join(" ")}:{level:"",title:`${n} is the leader, and ${r.length===
-2?"both":`all ${r.length}`} voters are up.`,text:[mo(t),...a].join(" ")}}var ln=class{constructor(t){this.onRows=t}onRows;#r=0;#a=!1;#i=!1;#e=!1;#o=-1;#s="";#n="";#t=null;size=0;push(t){let n=0,r=0,s=a=>{let i=t.slice(n,a);this.#e?this.#n+=
+2?"both":`all ${r.length}`} voters are up.`,text:[go(t),...a].join(" ")}}var ln=class{constructor(t){this.onRows=t}onRows;#r=0;#a=!1;#i=!1;#e=!1;#o=-1;#s="";#n="";#t=null;size=0;push(t){let n=0,r=0,s=a=>{let i=t.slice(n,a);this.#e?this.#n+=
 i:this.#s+=i,n=a};for(let a=0;a<t.length;a++){let i=t.charCodeAt(a);if(this.#a){this.#i?this.#i=!1:i===92?this.#i=!0:i===34&&(this.#a=!1);continue}if(i===34)this.#a=
 !0;else if(i===91||i===123)this.#r++,this.#r===3&&i===123&&this.#o++,this.#r===5&&!this.#e&&(s(a),this.#l());else if(i===93||i===125){if(this.#r--,!this.#e)continue;
 if(this.#r===4)s(a+1),r=this.#n.length;else if(this.#r<4){if(!this.#u(r))return!1;this.#n="",r=0,this.#e=!1,n=a}}}return s(t.length),!this.#e||this.#u(r)}#l(){let t=JSON.
 parse(`${this.#s}]}]}`).results,{columns:n=[],types:r=[]}=t[this.#o]??{};this.#t={columns:n,types:r},this.#e=!0,this.#n=""}#u(t){if(t===0||!this.#t)return!0;let n=this.#n.
-slice(0,t);return this.#n=this.#n.slice(t),this.size+=n.length,this.onRows(this.#o,this.#t,ga(n.startsWith(",")?n.slice(1):n))}finish(){return JSON.parse(this.#s)}},
-ma=/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g,ha=e=>/^-?\d{16,}$/.test(e)&&!Number.isSafeInteger(Number(e));function ga(e){let t=/\d{16}/.test(e)?e.replace(ma,r=>ha(r)?
+slice(0,t);return this.#n=this.#n.slice(t),this.size+=n.length,this.onRows(this.#o,this.#t,ya(n.startsWith(",")?n.slice(1):n))}finish(){return JSON.parse(this.#s)}},
+ba=/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g,_a=e=>/^-?\d{16,}$/.test(e)&&!Number.isSafeInteger(Number(e));function ya(e){let t=/\d{16}/.test(e)?e.replace(ba,r=>_a(r)?
 `{"integer":"${r}"}`:r):e,n=JSON.parse(`[${t}]`);for(let r of n)for(let s=0;s<r.length;s++){let a=r[s];typeof a!="object"||a===null||(r[s]=Array.isArray(a)?Uint8Array.
-from(a):BigInt(a.integer))}return n}var ke=class{constructor(t){this.text=t}text},go=["weak","linearizable","strong","none"];function ho(e){return e instanceof ke?e.text:typeof e=="bigint"?e.toString():
-e instanceof Uint8Array?`[${e.join()}]`:JSON.stringify(e)}function ze(e){return`[${e.map(({sql:n,values:r=[],named:s={}})=>{let a=Object.entries(s).map(([l,u])=>`${JSON.
-stringify(l)}:${ho(u)}`),i=[...r.map(ho),...a.length?[`{${a.join()}}`]:[]];return i.length?`[${[JSON.stringify(n),...i].join()}]`:JSON.stringify(n)}).join()}]`}
-var Pe=()=>crypto.getRandomValues(new Uint32Array(4)).join("-"),va={"content-type":"application/json"};async function fe(e,t,n,r={}){let s=await K(e,{method:"PO\
-ST",body:ze(t),...r,headers:{...va,...r.headers}}),a=new ln(n),i=new TextDecoder,l=s.body?.getReader(),u=c=>s.headers.get(c),f={servedBy:u("x-rqlite-served-by"),
+from(a):BigInt(a.integer))}return n}var ke=class{constructor(t){this.text=t}text},bo=["weak","linearizable","strong","none"];function vo(e){return e instanceof ke?e.text:typeof e=="bigint"?e.toString():
+e instanceof Uint8Array?`[${e.join()}]`:JSON.stringify(e)}function Je(e){return`[${e.map(({sql:n,values:r=[],named:s={}})=>{let a=Object.entries(s).map(([l,u])=>`${JSON.
+stringify(l)}:${vo(u)}`),i=[...r.map(vo),...a.length?[`{${a.join()}}`]:[]];return i.length?`[${[JSON.stringify(n),...i].join()}]`:JSON.stringify(n)}).join()}]`}
+var Pe=()=>crypto.getRandomValues(new Uint32Array(4)).join("-"),wa={"content-type":"application/json"};async function pe(e,t,n,r={}){let s=await K(e,{method:"PO\
+ST",body:Je(t),...r,headers:{...wa,...r.headers}}),a=new ln(n),i=new TextDecoder,l=s.body?.getReader(),u=c=>s.headers.get(c),f={servedBy:u("x-rqlite-served-by"),
 index:Number(u("x-quorlite-index")??0),session:u("x-quorlite-session"),transaction:u("x-quorlite-transaction")};for(;l;){let{done:c,value:p}=await l.read();if(c)
-break;if(!a.push(i.decode(p,{stream:!0})))return await l.cancel(),{results:[],...f,isTruncated:!0}}return{...a.finish(),...f,isTruncated:!1}}async function Je(e,t="",n){
-let r=e.map(()=>[]),s=await fe(`/db/query?blob_array&stored_dates${t}`,e,(i,l,u)=>!!r[i]?.push(...u),n),a=s.error??s.results.find(i=>i.error)?.error;if(a)throw new Error(
-a);return s.results.map((i,l)=>({columns:i.columns??[],rows:r[l]??[]}))}var O=y(null),un=y(""),ba=[`SELECT l.name, l.type, l.wr, coalesce(m.sql, '') FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name AND m.type IN ('ta\
+break;if(!a.push(i.decode(p,{stream:!0})))return await l.cancel(),{results:[],...f,isTruncated:!0}}return{...a.finish(),...f,isTruncated:!1}}async function Ye(e,t="",n){
+let r=e.map(()=>[]),s=await pe(`/db/query?blob_array&stored_dates${t}`,e,(i,l,u)=>!!r[i]?.push(...u),n),a=s.error??s.results.find(i=>i.error)?.error;if(a)throw new Error(
+a);return s.results.map((i,l)=>({columns:i.columns??[],rows:r[l]??[]}))}var O=y(null),un=y(""),xa=[`SELECT l.name, l.type, l.wr, coalesce(m.sql, '') FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name AND m.type IN ('ta\
 ble', 'view')
    WHERE l.schema = 'main' AND l.type <> 'shadow' AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY l.name COLLATE NOCASE`,`SELECT m.name, c.name, c.type, c\
 ."notnull", c.dflt_value, c.pk, c.hidden FROM sqlite_schema m JOIN pragma_table_xinfo(m.name) c
@@ -216,227 +216,232 @@ ble', 'view')
 (m.name) f WHERE m.type = 'table' ORDER BY m.name, f.id DESC, f.seq`,`SELECT m.name, i.name, i."unique", i.origin, c.name FROM sqlite_schema m JOIN pragma_index\
 _list(m.name) i JOIN pragma_index_info(i.name) c
    WHERE m.type = 'table' ORDER BY m.name, i.name, c.seqno`,"SELECT tbl_name, name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY name"].map(e=>({sql:e})),
-z=e=>e==null?"":String(e);function _a([e,t,n,r,s]){let a=new Map;for(let[i,l,u,f]of e?.rows??[]){let c={name:z(i),type:z(l),withoutRowid:u===1,sql:z(f)};a.set(c.
+z=e=>e==null?"":String(e);function Sa([e,t,n,r,s]){let a=new Map;for(let[i,l,u,f]of e?.rows??[]){let c={name:z(i),type:z(l),withoutRowid:u===1,sql:z(f)};a.set(c.
 name,{...c,columns:[],foreignKeys:[],indexes:[],triggers:[]})}for(let[i,l,u,f,c,p,m]of t?.rows??[]){if(m===1)continue;let d={name:z(l),type:z(u).toLowerCase(),notNull:f===
 1,key:Number(p),generated:m!==0};a.get(z(i))?.columns.push({...d,default:c===null?null:z(c)})}for(let[i,l,u,f,c]of n?.rows??[]){let p=a.get(z(i))?.foreignKeys??
 [],m=p.find(d=>d.id===l)??{id:Number(l),from:[],table:z(f),to:[]};p.includes(m)||p.push(m),m.from.push(z(u)),c!==null&&m.to.push(z(c))}for(let[i,l,u,f,c]of r?.rows??
 []){let p=a.get(z(i))?.indexes??[],m=p.find(d=>d.name===l)??{name:z(l),unique:u===1,isExplicit:f==="c",columns:[]};p.includes(m)||p.push(m),m.columns.push(c===null?
 "(expression)":z(c))}for(let[i,l,u]of s?.rows??[])a.get(z(i))?.triggers.push({name:z(l),sql:z(u)});for(let i of a.values())for(let l of i.foreignKeys)l.to.length===
 0&&(l.to=Gn(a.get(l.table)));return{tables:[...a.values()]}}var Gn=e=>(e?.columns??[]).filter(t=>t.key>0).sort((t,n)=>t.key-n.key).map(t=>t.name);async function oe(e="\
-weak"){try{O.value=_a(await Je(ba,`&level=${e}`)),un.value=""}catch(t){if(e!=="none")return oe("none");un.value=t.message}}var vo=e=>["CREATE","DROP","ALTER"].includes(
-e);var Tt=y(""),bo=0;function J(e){Tt.value=e,clearTimeout(bo),bo=setTimeout(()=>Tt.value="",4e3)}async function Y(e,t="Copied."){if(navigator.clipboard)await navigator.
+weak"){try{O.value=Sa(await Ye(xa,`&level=${e}`)),un.value=""}catch(t){if(e!=="none")return oe("none");un.value=t.message}}var _o=e=>["CREATE","DROP","ALTER"].includes(
+e);var Tt=y(""),yo=0;function J(e){Tt.value=e,clearTimeout(yo),yo=setTimeout(()=>Tt.value="",4e3)}async function Y(e,t="Copied."){if(navigator.clipboard)await navigator.
 clipboard.writeText(e);else{let n=document.createElement("textarea");n.value=e,(document.querySelector("dialog[open]")??document.body).append(n),n.select(),document.
-execCommand("copy"),n.remove()}J(t)}function _o(e,t,n){let r=document.createElement("a");r.href=URL.createObjectURL(new Blob(e,{type:n})),r.download=t,r.click(),
-setTimeout(()=>URL.revokeObjectURL(r.href),6e4)}var ya=Symbol.for("pv"),wa=0;function o(e,t,n,r,s,a){t||(t={});var i,l,u=t;if("ref"in u&&typeof e!="function")for(l in u={},t)l=="ref"?i=t[l]:u[l]=t[l];var f={type:e,props:u,key:n,ref:i,__k:null,
-__:null,__b:0,__e:null,__c:null,constructor:ya,__v:--wa,__i:-1,__u:0};return(s||a)&&(f.__source=s,f.__self=a),C.vnode&&C.vnode(f),f}var pe=y(null);function Ae(e){let t=U(null);return ve(()=>{let n=t.current,r=document.activeElement;return n?.showModal(),()=>{n?.close(),r instanceof HTMLElement&&
+execCommand("copy"),n.remove()}J(t)}function wo(e,t,n){let r=document.createElement("a");r.href=URL.createObjectURL(new Blob(e,{type:n})),r.download=t,r.click(),
+setTimeout(()=>URL.revokeObjectURL(r.href),6e4)}var Ea=Symbol.for("pv"),ka=0;function o(e,t,n,r,s,a){t||(t={});var i,l,u=t;if("ref"in u&&typeof e!="function")for(l in u={},t)l=="ref"?i=t[l]:u[l]=t[l];var f={type:e,props:u,key:n,ref:i,__k:null,
+__:null,__b:0,__e:null,__c:null,constructor:Ea,__v:--ka,__i:-1,__u:0};return(s||a)&&(f.__source=s,f.__self=a),C.vnode&&C.vnode(f),f}var se=y(null);function Ae(e){let t=U(null);return ve(()=>{let n=t.current,r=document.activeElement;return n?.showModal(),()=>{n?.close(),r instanceof HTMLElement&&
 r.focus()}},[]),o("dialog",{ref:t,class:e.class,"aria-label":e.label,onCancel:n=>{n.preventDefault(),e.onClose()},onClick:n=>n.target===t.current&&e.onClose(),children:o(
-"div",{children:e.children})})}function yo(){let e=pe.value;return e&&o(xa,{options:e},e.title)}function xa({options:e}){let[t,n]=b({busy:!1,error:"",denied:!1,
-typed:""}),r=()=>pe.value=null,s=async()=>{n(l=>({...l,busy:!0,error:""}));try{await e.run(),pe.value===e&&r()}catch(l){let u=l instanceof G&&l.status===401;n(f=>({
+"div",{children:e.children})})}function xo(){let e=se.value;return e&&o(Ca,{options:e},e.title)}function Ca({options:e}){let[t,n]=_({busy:!1,error:"",denied:!1,
+typed:""}),r=()=>se.value=null,s=async()=>{n(l=>({...l,busy:!0,error:""}));try{await e.run(),se.value===e&&r()}catch(l){let u=l instanceof G&&l.status===401;n(f=>({
 ...f,busy:!1,denied:u,error:l.message}))}},{request:a,requiredText:i}=e;return o(Ae,{label:e.title,onClose:r,children:[o("h2",{children:e.title}),o("ul",{children:e.
 lines.map(l=>o("li",{children:l}))}),a&&o("p",{class:"request",children:[o("code",{children:`${a.method} ${a.path} ${a.body??""}`}),o("button",{type:"button",onClick:()=>Y(
-on(a.path,a)),children:"Copy as curl"})]}),t.denied?o(Sa,{permission:e.permission}):t.error&&o("p",{class:"error",role:"alert",children:t.error}),o("form",{onSubmit:l=>{
+on(a.path,a)),children:"Copy as curl"})]}),t.denied?o(Ta,{permission:e.permission}):t.error&&o("p",{class:"error",role:"alert",children:t.error}),o("form",{onSubmit:l=>{
 l.preventDefault(),s()},children:[i&&o("label",{class:"typed",children:["Type ",o("code",{children:i}),o("input",{value:t.typed,onInput:l=>n({...t,typed:l.currentTarget.
 value}),autocomplete:"off",spellcheck:!1})]}),o("button",{type:"button",class:"plain",onClick:r,autofocus:!0,children:"Cancel"}),o("button",{class:e.kind,disabled:t.
-busy||i!==void 0&&t.typed!==i,children:t.busy?"Working\u2026":e.confirmLabel})]})]})}function Sa({permission:e}){let[t,n]=b(Le.peek()??{name:"",password:""}),r=s=>{
+busy||i!==void 0&&t.typed!==i,children:t.busy?"Working\u2026":e.confirmLabel})]})]})}function Ta({permission:e}){let[t,n]=_(Le.peek()??{name:"",password:""}),r=s=>{
 let a={...t,...s};n(a),a.name&&a.password&&(Le.value=a)};return o("fieldset",{class:"credentials",children:[o("legend",{children:["This operation requires the ",
 o("code",{children:e})," permission."]}),o("label",{children:["Username",o("input",{value:t.name,autocomplete:"off",onChange:s=>r({name:s.currentTarget.value})})]}),
 o("label",{children:["Password",o("input",{type:"password",value:t.password,autocomplete:"off",onChange:s=>r({password:s.currentTarget.value})})]}),o("p",{class:"\
-soft",children:"These credentials are kept in memory until you close this tab."})]})}var wo=e=>Array.from(e,t=>t.toString(16).padStart(2,"0")).join(""),ee=e=>e===null?"":e instanceof Uint8Array?`x'${wo(e)}'`:String(e);function Ce(e){return e===null?
-"NULL":e instanceof Uint8Array?`x'${wo(e.subarray(0,16))}${e.length>16?`\u2026' ${e.length} bytes`:"'"}`:typeof e=="string"?e.slice(0,300).replace(/[\r\n]+/g," \
-\u21B5 "):String(e)}function Ye(e){return e===null?"NULL":typeof e=="string"?`'${e.replaceAll("'","''")}'`:ee(e)}var xo=e=>e.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/),
-Xe=e=>typeof e=="number"||typeof e=="bigint",W=e=>/^[a-z_][a-z0-9_]*$/i.test(e)&&!Ea.has(e.toLowerCase())?e:`"${e.replaceAll('"','""')}"`,Ea=new Set(`add all al\
-ter analyze and as asc attach autoincrement before begin between by cascade case check collate column commit constraint create cross current
-  database default deferrable deferred delete desc detach distinct do drop each else end escape except exclusive exists explain fail filter following for
-  foreign from full glob group groups having if ignore immediate in index indexed initially inner insert instead intersect into is isnull join key last left
-  like limit match materialized natural no not nothing notnull null nulls of offset on or order others outer over partition plan pragma preceding primary
-  query raise range recursive references regexp reindex release rename replace restrict returning right rollback row rows savepoint select set table temp
-  temporary then ties to transaction trigger unbounded union unique update using vacuum values view virtual when where window with without`.split(/\s+/));async function So(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
+soft",children:"These credentials are kept in memory until you close this tab."})]})}var So=e=>Array.from(e,t=>t.toString(16).padStart(2,"0")).join(""),ee=e=>e===null?"":e instanceof Uint8Array?`x'${So(e)}'`:String(e);function Ce(e){return e===null?
+"NULL":e instanceof Uint8Array?`x'${So(e.subarray(0,16))}${e.length>16?`\u2026' ${e.length} bytes`:"'"}`:typeof e=="string"?e.slice(0,300).replace(/[\r\n]+/g," \
+\u21B5 "):String(e)}function Xe(e){return e===null?"NULL":typeof e=="string"?`'${e.replaceAll("'","''")}'`:ee(e)}var Eo=e=>e.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/),
+Ze=e=>typeof e=="number"||typeof e=="bigint",W=e=>/^[a-z_][a-z0-9_]*$/i.test(e)&&!$a.has(e.toLowerCase())?e:`"${e.replaceAll('"','""')}"`,$a=new Set(`abort acti\
+on add after all alter always analyze and as asc attach autoincrement before begin between by cascade case cast check collate column commit
+  conflict constraint create cross current current_date current_time current_timestamp database default deferrable deferred delete desc detach distinct
+  do drop each else end escape except exclude exclusive exists explain fail filter first following for foreign from full generated glob group groups
+  having if ignore immediate in index indexed initially inner insert instead intersect into is isnull join key last left like limit match materialized
+  natural no not nothing notnull null nulls of offset on or order others outer over partition plan pragma preceding primary query raise range recursive
+  references regexp reindex release rename replace restrict returning right rollback row rows savepoint select set table temp temporary then ties to
+  transaction trigger unbounded union unique update using vacuum values view virtual when where window with without`.split(/\s+/));async function ko(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(new TextDecoder().decode(t)==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error(
-"This is neither a SQLite file nor SQL text.");return"SQL text"}var Qn=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function Eo(e,t,n,r,s){return new Promise(
+"This is neither a SQLite file nor SQL text.");return"SQL text"}var Qn=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function Co(e,t,n,r,s){return new Promise(
 (a,i)=>{let l=new XMLHttpRequest;l.open("POST",n),l.setRequestHeader("content-type",t==="SQLite file"?"application/octet-stream":"text/plain"),l.setRequestHeader(
 "x-quorlite-console","1");for(let[u,f]of Object.entries(Fn()))l.setRequestHeader(u,f);l.upload.onprogress=({loaded:u,total:f})=>r({sent:u,total:f,isSent:!1}),l.
 upload.onload=()=>r({sent:e.size,total:e.size,isSent:!0}),l.onerror=()=>i(new Error("The connection to the node was lost. Check whether the data was restored be\
 fore you retry.")),l.onabort=()=>i(new Error("Upload canceled. The database was not changed.")),l.onload=()=>{let u=l.responseText.trim();if(l.status<200||l.status>
 299)return i(new Error(u||`The node returned HTTP ${l.status}.`));let f=zn(u);return f?i(new Error(f)):a()},s.addEventListener("abort",()=>l.abort()),l.send(e)})}
-function zn(e){if(!e)return;let{error:t,results:n=[]}=JSON.parse(e);return t??n.find(r=>r.error)?.error}var Jn=2e4,ko=({index:e,time:t})=>({at:String(e-1),description:`before entry ${T(e)}`,time:Date.parse(t)}),Co=e=>({at:new Date(e).toISOString(),description:`at ${kt(
-e)}`,time:e}),Yn=({at:e},t)=>`/db/backup?at=${encodeURIComponent(e)}${t?`&fmt=sql&tables=${encodeURIComponent(t)}`:""}`,ka=e=>new Date(e-new Date(e).getTimezoneOffset()*
-6e4).toISOString().slice(0,19);function Ca({entries:e,restorePoint:t,setRestorePoint:n}){let r=e.map(f=>Date.parse(f.time)),[s,a]=[r[0]??0,r.at(-1)??0],i=Math.max(
+function zn(e){if(!e)return;let{error:t,results:n=[]}=JSON.parse(e);return t??n.find(r=>r.error)?.error}var Jn=2e4,To=({index:e,time:t})=>({at:String(e-1),description:`before entry ${T(e)}`,time:Date.parse(t)}),$o=e=>({at:new Date(e).toISOString(),description:`at ${Ct(
+e)}`,time:e}),Yn=({at:e},t)=>`/db/backup?at=${encodeURIComponent(e)}${t?`&fmt=sql&tables=${encodeURIComponent(t)}`:""}`,Ra=e=>new Date(e-new Date(e).getTimezoneOffset()*
+6e4).toISOString().slice(0,19);function La({entries:e,restorePoint:t,setRestorePoint:n}){let r=e.map(f=>Date.parse(f.time)),[s,a]=[r[0]??0,r.at(-1)??0],i=Math.max(
 1e3,a-s),l=f=>`${(Math.min(1,Math.max(0,(f-s)/i))*100).toFixed(2)}%`;return o("div",{"aria-hidden":"true",children:[o("div",{class:"timeline",onClick:f=>{let c=f.
-currentTarget.getBoundingClientRect();n(Co(Math.round(s+(f.clientX-c.left)/c.width*i)))},children:[r.map(f=>o("i",{style:{left:l(f)}})),t&&o("b",{style:{left:l(
-t.time)}})]}),o("p",{class:"ends soft",children:[o("span",{children:kt(s)}),o("span",{children:kt(a)})]})]})}async function Ta(e,t){let n=await(await K(Yn(t,e))).
+currentTarget.getBoundingClientRect();n($o(Math.round(s+(f.clientX-c.left)/c.width*i)))},children:[r.map(f=>o("i",{style:{left:l(f)}})),t&&o("b",{style:{left:l(
+t.time)}})]}),o("p",{class:"ends soft",children:[o("span",{children:Ct(s)}),o("span",{children:Ct(a)})]})]})}async function Ma(e,t){let n=await(await K(Yn(t,e))).
 blob(),r=`PRAGMA foreign_keys=OFF;
 DROP TABLE IF EXISTS ${W(e)};
 `,s=await K("/db/load",{method:"POST",headers:{"content-type":"text/plain"},body:new Blob([r,n])}),a=zn((await s.text()).trim());if(a)throw new Error(`${a}
-No changes were made.`);J(`Restored ${e} to its state ${t.description}.`),await oe()}function $a(e,t){pe.value={title:`Restore table ${e}?`,lines:[`The table is\
+No changes were made.`);J(`Restored ${e} to its state ${t.description}.`),await oe()}function Na(e,t){se.value={title:`Restore table ${e}?`,lines:[`The table is\
  restored to its state ${t.description}. All later changes to it are lost.`,"Other tables are not affected. The node has to reconstruct the earlier state first,\
  which may take a while.",o(S,{children:[o("a",{href:`/db/backup?fmt=sql&tables=${encodeURIComponent(e)}`,download:`${e}-now.sql`,children:"Download the current\
  table"})," ","first."]})],request:{method:"POST",path:"/db/load",type:"text/plain",body:`@${e}.sql`},confirmLabel:"Restore table",kind:"danger",permission:"loa\
-d",run:()=>Ta(e,t)}}function Ra({restorePoint:e}){let[t,n]=b(""),[r,s]=b({text:"",error:"",busy:!1});N(()=>s({text:"",error:"",busy:!1}),[e.at,t]);let a=async()=>{
+d",run:()=>Ma(e,t)}}function Pa({restorePoint:e}){let[t,n]=_(""),[r,s]=_({text:"",error:"",busy:!1});P(()=>s({text:"",error:"",busy:!1}),[e.at,t]);let a=async()=>{
 s({text:"",error:"",busy:!0});try{let i=await(await K(Yn(e,t))).text(),l=i.length>Jn?`
 \u2026 and ${T(i.length-Jn)} more characters. Download the database to see everything.`:"";s({text:i.slice(0,Jn)+l,error:"",busy:!1})}catch(i){s({text:"",error:i.
 message,busy:!1})}};return o("section",{class:"restore-point","aria-label":"Restore point",children:[o("h3",{children:["The database ",e.description]}),o("p",{children:[
 o("a",{class:"button",href:Yn(e),download:"before.sqlite3",children:"Download database"}),o("span",{class:"soft",children:"or one table:"}),o("input",{"aria-lab\
 el":"Table",list:"past-tables",placeholder:"name",value:t,onInput:i=>n(i.currentTarget.value.trim())}),o("datalist",{id:"past-tables",children:(O.value?.tables??
 []).filter(i=>i.type==="table").map(i=>o("option",{value:i.name}))}),o("button",{class:"plain",disabled:!t||r.busy,onClick:a,children:"Preview"}),q("load")&&o("\
-button",{class:"plain",disabled:!t,onClick:()=>$a(t,e),children:"Restore table\u2026"})]}),r.busy&&o("p",{class:"soft delayed",children:"Reconstructing the data\
-base\u2026"}),r.error&&o("p",{class:"error",role:"alert",children:r.error}),r.text&&o("pre",{tabIndex:0,children:r.text})]})}function To(){let[e,t]=b(null),[n,r]=b(
-""),[s,a]=b(""),[i,l]=b(""),[u,f]=b(null),c=async()=>{let d=new URLSearchParams({contains:s});i&&d.set("at",new Date(i).toISOString());try{t(await _e(`/quorlite\
-/archive?${d}`)),r("")}catch(h){t(null),r(h.message)}};N(()=>{c()},[]);let p=d=>{f(d),l(ka(d.time))},m=e?.entries??[];return o("section",{class:"archive",children:[
+button",{class:"plain",disabled:!t,onClick:()=>Na(t,e),children:"Restore table\u2026"})]}),r.busy&&o("p",{class:"soft delayed",children:"Reconstructing the data\
+base\u2026"}),r.error&&o("p",{class:"error",role:"alert",children:r.error}),r.text&&o("pre",{tabIndex:0,children:r.text})]})}function Ro(){let[e,t]=_(null),[n,r]=_(
+""),[s,a]=_(""),[i,l]=_(""),[u,f]=_(null),c=async()=>{let d=new URLSearchParams({contains:s});i&&d.set("at",new Date(i).toISOString());try{t(await _e(`/quorlite\
+/archive?${d}`)),r("")}catch(h){t(null),r(h.message)}};P(()=>{c()},[]);let p=d=>{f(d),l(Ra(d.time))},m=e?.entries??[];return o("section",{class:"archive",children:[
 o("h2",{children:"Point-in-time recovery"}),o("form",{onSubmit:d=>{d.preventDefault(),c()},children:[o("label",{children:["Statements containing ",o("input",{placeholder:"\
 DELETE FROM customers",value:s,onInput:d=>a(d.currentTarget.value)})]}),o("label",{children:["in the hour before ",o("input",{type:"datetime-local",step:"1",value:i,
-onInput:d=>l(d.currentTarget.value)})]}),o("button",{class:"plain",children:"Find"}),o("button",{type:"button",class:"plain",disabled:!i,onClick:()=>f(Co(Date.parse(
+onInput:d=>l(d.currentTarget.value)})]}),o("button",{class:"plain",children:"Find"}),o("button",{type:"button",class:"plain",disabled:!i,onClick:()=>f($o(Date.parse(
 i))),children:"Use this time"})]}),n&&o("p",{class:"error",role:"alert",children:n}),!e&&!n&&o("p",{class:"soft delayed",children:"Loading\u2026"}),e&&m.length===
-0&&o("p",{class:"soft",children:"No matching statements in that hour."}),m.length>1&&o(Ca,{entries:m,restorePoint:u,setRestorePoint:p}),m.length>0&&o("ol",{class:"\
-entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().map(d=>o("li",{children:[o("span",{class:"num",children:kt(Date.parse(d.time))}),
-o("code",{children:d.text}),o("button",{"aria-pressed":u?.at===ko(d).at,onClick:()=>f(ko(d)),children:"Before this\u2026"})]})),e?.has_more&&o("li",{class:"soft",
-children:"There are older entries. Narrow the search or choose an earlier time."})]}),u&&o(Ra,{restorePoint:u})]})}var La=3;function Ma(e){let t=L.value?.last_backup_time;if(!e)return{level:"",title:"Automatic backups are disabled.",text:`Start each node with -auto-backup FI\
+0&&o("p",{class:"soft",children:"No matching statements in that hour."}),m.length>1&&o(La,{entries:m,restorePoint:u,setRestorePoint:p}),m.length>0&&o("ol",{class:"\
+entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().map(d=>o("li",{children:[o("span",{class:"num",children:Ct(Date.parse(d.time))}),
+o("code",{children:[d.has_error&&o("b",{class:"failed",children:"Returned an error"})," ",d.text]}),o("button",{"aria-pressed":u?.at===To(d).at,onClick:()=>f(To(
+d)),children:"Before this\u2026"})]})),e?.has_more&&o("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),u&&
+o(Pa,{restorePoint:u})]})}var Aa=3;function qa(e){let t=L.value?.last_backup_time;if(!e)return{level:"",title:"Automatic backups are disabled.",text:`Start each node with -auto-backup FI\
 LE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. Alternatively, run the command below\
  from cron.${t?` The last backup was taken from this node at ${Qe(Date.parse(t))}.`:""}`};let n=e.upload_interval??"",r=`The leader uploads a backup to ${e.upload_destination}\
- every ${Z(it(n))}.`,{archive:s}=e;if(s?.last_error)return{level:"warn",title:`The log archive is behind${s.recoverable_until?`: it ends at ${Qe(Date.parse(s.recoverable_until))}`:
+ every ${Z(lt(n))}.`,{archive:s}=e;if(s?.last_error)return{level:"warn",title:`The log archive is behind${s.recoverable_until?`: it ends at ${Qe(Date.parse(s.recoverable_until))}`:
 ""}.`,text:`${s.last_error}. ${r}`};if(s?.recoverable_until){let c=(Date.now()-Date.parse(s.recoverable_until))/1e3;return{level:"",title:"Point-in-time recover\
 y is available.",text:`You can restore to any time up to ${Z(c)} ago. The leader archives every write to ${e.upload_destination}.`}}let a=Date.parse(e.last_upload_time??
 "");if(e.last_error)return{level:"warn",title:`The last backup failed${a>0?`; the last successful backup was at ${Qe(a)}`:""}.`,text:`${e.last_error}. ${r}`};if(!(a>
-0))return{level:de.value?"warn":"",title:de.value?"No backup has been taken yet.":"Backups are taken by the leader.",text:r};let i=(Date.now()-a)/1e3,l=(L.value?.
-store.raft?.applied_index??0)-Number(e.last_index??0),u=l>0&&i>it(n)*La,f=l>0?`${Q(l,"log entry has","log entries have")} been written since the last backup.`:"\
-Nothing has been written since the last backup.";return{level:u?"warn":"",title:`Backed up ${Z(i)} ago.`,text:`${r} ${f}`}}var $o=[{format:"file",name:"SQLite f\
+0))return{level:fe.value?"warn":"",title:fe.value?"No backup has been taken yet.":"Backups are taken by the leader.",text:r};let i=(Date.now()-a)/1e3,l=(L.value?.
+store.raft?.applied_index??0)-Number(e.last_index??0),u=l>0&&i>lt(n)*Aa,f=l>0?`${Q(l,"log entry has","log entries have")} been written since the last backup.`:"\
+Nothing has been written since the last backup.";return{level:u?"warn":"",title:`Backed up ${Z(i)} ago.`,text:`${r} ${f}`}}var Lo=[{format:"file",name:"SQLite f\
 ile",query:""},{format:"vacuum",name:"SQLite file, vacuumed",query:"vacuum"},{format:"delete",name:"SQLite file in DELETE journal mode",query:"fmt=delete"},{format:"\
-sql",name:"SQL text",query:"fmt=sql"}];function Na(){let[e,t]=b("file"),[n,r]=b({gzip:!1,local:!1}),[s,a]=b([]),i=(Ne.value?.get("quorlite_database_bytes")??0)+
-(Ne.value?.get("quorlite_wal_bytes")??0),l={file:i?`${Et(i)}, as stored on disk`:"as stored on disk",vacuum:"smaller; needs disk space for a second copy on the \
-node",delete:"can be opened from a read-only directory",sql:"all or selected tables"},u=[$o.find(p=>p.format===e)?.query,n.gzip&&"compress",n.local&&"noleader",
+sql",name:"SQL text",query:"fmt=sql"}];function Da(){let[e,t]=_("file"),[n,r]=_({gzip:!1,local:!1}),[s,a]=_([]),i=(Ne.value?.get("quorlite_database_bytes")??0)+
+(Ne.value?.get("quorlite_wal_bytes")??0),l={file:i?`${kt(i)}, as stored on disk`:"as stored on disk",vacuum:"smaller; needs disk space for a second copy on the \
+node",delete:"can be opened from a read-only directory",sql:"all or selected tables"},u=[Lo.find(p=>p.format===e)?.query,n.gzip&&"compress",n.local&&"noleader",
 e==="sql"&&s.length>0&&`tables=${s.map(encodeURIComponent).join()}`].filter(Boolean),f=`backup.${e==="sql"?"sql":"sqlite3"}${n.gzip?".gz":""}`,c=`/db/backup${u.
-length?`?${u.join("&")}`:""}`;return o("section",{children:[o("h2",{children:"Download"}),$o.map(({format:p,name:m})=>o("label",{class:"choice",children:[o("inp\
+length?`?${u.join("&")}`:""}`;return o("section",{children:[o("h2",{children:"Download"}),Lo.map(({format:p,name:m})=>o("label",{class:"choice",children:[o("inp\
 ut",{type:"radio",name:"form",checked:p===e,onChange:()=>t(p)}),o("b",{children:m}),o("span",{children:l[p]})]})),e==="sql"&&o("fieldset",{class:"tables",children:[
 o("legend",{children:"Only these tables"}),(O.value?.tables??[]).filter(p=>p.type==="table").map(({name:p})=>o("label",{children:[o("input",{type:"checkbox",checked:s.
 includes(p),onChange:m=>a(m.currentTarget.checked?[...s,p]:s.filter(d=>d!==p))})," ",p]}))]}),o("label",{class:"choice",children:[o("input",{type:"checkbox",checked:n.
 gzip,onChange:p=>r({...n,gzip:p.currentTarget.checked})}),o("b",{children:"gzip"}),o("span",{children:"decompress the file before you restore it"})]}),o("label",
 {class:"choice",children:[o("input",{type:"checkbox",checked:n.local,onChange:p=>r({...n,local:p.currentTarget.checked})}),o("b",{children:"From this node"}),o(
 "span",{children:"bypasses the leader; may be missing the latest writes"})]}),o("p",{children:o("a",{class:"button",href:c,download:f,children:"Download"})})]})}
-function Pa({upload:e,cancel:t}){let{file:n,kind:r,startedAt:s,progress:a}=e,i=(Date.now()-s)/1e3,l=a.sent>0?i*(a.total-a.sent)/a.sent:0;return o("div",{class:"\
+function Oa({upload:e,cancel:t}){let{file:n,kind:r,startedAt:s,progress:a}=e,i=(Date.now()-s)/1e3,l=a.sent>0?i*(a.total-a.sent)/a.sent:0;return o("div",{class:"\
 upload",role:"status",children:[o("p",{children:[o("b",{children:n.name})," ",o("span",{class:"soft",children:r})]}),o("progress",{max:a.total||1,value:a.sent,"\
-aria-label":"Upload progress"}),o("p",{class:"num soft",children:[a.isSent?`Uploaded ${Et(a.total)}. Validating\u2026`:`${Et(a.sent)} of ${Et(a.total)}, about ${Z(
-l)} left`,!a.isSent&&o("button",{onClick:t,children:"Cancel"})]})]})}function Aa(){let[e,t]=b(null),[n,r]=b(""),[s,a]=b(!1),i=U(null),l=U(null),u=H.value.length,
-f=async(m,d)=>{let h=Date.now();l.current=new AbortController;let g=v=>t({file:m,kind:d,startedAt:h,progress:v});g({sent:0,total:m.size,isSent:!1});try{await Eo(
+aria-label":"Upload progress"}),o("p",{class:"num soft",children:[a.isSent?`Uploaded ${kt(a.total)}. Validating\u2026`:`${kt(a.sent)} of ${kt(a.total)}, about ${Z(
+l)} left`,!a.isSent&&o("button",{onClick:t,children:"Cancel"})]})]})}function Ia(){let[e,t]=_(null),[n,r]=_(""),[s,a]=_(!1),i=U(null),l=U(null),u=H.value.length,
+f=async(m,d)=>{let h=Date.now();l.current=new AbortController;let g=v=>t({file:m,kind:d,startedAt:h,progress:v});g({sent:0,total:m.size,isSent:!1});try{await Co(
 m,d,Qn(d,u),g,l.current.signal),J(d==="SQL text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(v){r(v.message)}t(null)},
-c=async m=>{if(r(""),!!m)try{let d=await So(m),h=u===1?"this node":u?`all ${u} nodes`:"all nodes";pe.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the d\
+c=async m=>{if(r(""),!!m)try{let d=await ko(m),h=u===1?"this node":u?`all ${u} nodes`:"all nodes";se.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the d\
 atabase with ${m.name}?`,lines:[d==="SQL text"?`The script runs atomically on ${h}. The tables that it creates must not exist yet.`:`All current data will be ov\
 erwritten on ${h}.`,o(S,{children:[o("a",{href:"/db/backup",download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{
 method:"POST",path:Qn(d,u),body:`@${m.name}`},confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{f(m,d)}}}catch(d){
-r(d.message)}};return o("section",{children:[o("h2",{children:"Restore from a file"}),e?o(Pa,{upload:e,cancel:()=>l.current?.abort()}):o("div",{class:`upload dr\
+r(d.message)}};return o("section",{children:[o("h2",{children:"Restore from a file"}),e?o(Oa,{upload:e,cancel:()=>l.current?.abort()}):o("div",{class:`upload dr\
 op ${s?"over":""}`,onDragOver:m=>(m.preventDefault(),a(!0)),onDragLeave:()=>a(!1),onDrop:m=>{m.preventDefault(),a(!1),c(m.dataTransfer?.files[0])},children:[o("\
 p",{children:[o("span",{class:"soft",children:"Drop a SQLite file or SQL text here."}),o("button",{class:"plain",onClick:()=>i.current?.click(),children:"Choose\
  a file\u2026"})]}),o("input",{ref:i,type:"file",hidden:!0,"aria-label":"File to load",onChange:m=>{c(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),
 n&&o("p",{class:"error",role:"alert",children:n}),o("p",{class:"soft",children:["Nothing changes until the file is fully uploaded and validated. It then replace\
-s the database on ",u===1?"this node":u?`all ${T(u)} nodes`:"all nodes","."]})]})}function Ro(){N(()=>{oe()},[]);let e=Ma(L.value?.auto_backups),t=`curl --fail \
+s the database on ",u===1?"this node":u?`all ${T(u)} nodes`:"all nodes","."]})]})}function Mo(){P(()=>{oe()},[]);let e=qa(L.value?.auto_backups),t=`curl --fail \
 -o backup.sqlite3 ${location.origin}/db/backup`;return o("section",{class:"page backup",children:[o("div",{class:`headline ${e.level}`,children:o("div",{role:"s\
 tatus",children:[o("h1",{children:L.value?e.title:"Backup"}),o("p",{children:L.value&&e.text}),L.value&&!L.value.auto_backups&&o("p",{class:"command",children:[
-o("code",{children:t}),o("button",{onClick:()=>Y(t),children:"Copy"})]})]})}),!A.value&&L.value?.auto_backups&&q("backup")&&o(To,{}),!A.value&&o("div",{class:"p\
-air",children:[q("backup")?o(Na,{}):o("p",{class:"soft",children:"Downloading backups requires the backup permission."}),q("load")?o(Aa,{}):o("p",{class:"soft",
-children:"Restoring the database requires the load permission."})]})]})}var Xn=y(null),qa=40,Lo=6;function Da(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function Oa(e,t,n){
-let r=ce-e.length;return e.map((s,a)=>{if(Number.isNaN(s))return"";let i=a>0&&!Number.isNaN(e[a-1]);return`${i?"L":"M"}${t(r+a).toFixed(1)} ${n(s).toFixed(1)}${i?
-"":"h.1"}`}).join("")}function Ze({title:e,unit:t,lines:n,format:r=T,minScale:s=1,placeholder:a}){let i=U(null),[l,u]=b({width:400,height:116});ve(()=>{let k=()=>{
+o("code",{children:t}),o("button",{onClick:()=>Y(t),children:"Copy"})]})]})}),!M.value&&L.value?.auto_backups&&q("backup")&&o(Ro,{}),!M.value&&o("div",{class:"p\
+air",children:[q("backup")?o(Da,{}):o("p",{class:"soft",children:"Downloading backups requires the backup permission."}),q("load")?o(Ia,{}):o("p",{class:"soft",
+children:"Restoring the database requires the load permission."})]})]})}var Xn=y(null),Ua=40,No=6;function Ha(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function Ba(e,t,n){
+let r=de-e.length;return e.map((s,a)=>{if(Number.isNaN(s))return"";let i=a>0&&!Number.isNaN(e[a-1]);return`${i?"L":"M"}${t(r+a).toFixed(1)} ${n(s).toFixed(1)}${i?
+"":"h.1"}`}).join("")}function et({title:e,unit:t,lines:n,format:r=T,minScale:s=1,placeholder:a}){let i=U(null),[l,u]=_({width:400,height:116});ve(()=>{let k=()=>{
 let te=i.current?.querySelector("svg")?.getBoundingClientRect();te?.width&&u({width:te.width,height:te.height})},B=new ResizeObserver(k);return i.current&&B.observe(
-i.current),k(),()=>B.disconnect()},[]);let{width:f,height:c}=l,[p,m]=[f-qa,c-20],d=Da(Math.max(s*.98,...n.flatMap(k=>k.points.filter(B=>!Number.isNaN(B))))),h=k=>k/
-(ce-1)*p,g=k=>m-k/d*(m-Lo),v=Xn.value,_=k=>k.points[v===null?k.points.length-1:v-(ce-k.points.length)]??NaN,E=k=>!Number.isNaN(_(k))||n.every(B=>Number.isNaN(_(
-B))),M=k=>k===n.length-1?"c1":"c2",R=k=>{let B=i.current?.getBoundingClientRect();B&&(Xn.value=Math.min(ce-1,Math.max(0,Math.round((k.clientX-B.left)/p*(ce-1)))))},
-D=v===null?"now":`${Math.round((ce-1-v)*st/60)} min ago`;return o("figure",{class:"chart",ref:i,onPointerMove:R,onPointerLeave:()=>Xn.value=null,children:[o("fi\
-gcaption",{children:[o("b",{children:e}),!a&&n.map((k,B)=>E(k)&&o("span",{class:`key ${M(B)} ${n.length===1?"only":""}`,children:[k.name," ",o("em",{children:Number.
-isNaN(_(k))?"\u2013":r(_(k))})," ",t]}))]}),a?o("p",{class:"placeholder soft",children:a}):null,o("svg",{role:"img","aria-label":`${e}, last 15 minutes`,children:[
+i.current),k(),()=>B.disconnect()},[]);let{width:f,height:c}=l,[p,m]=[f-Ua,c-20],d=Ha(Math.max(s*.98,...n.flatMap(k=>k.points.filter(B=>!Number.isNaN(B))))),h=k=>k/
+(de-1)*p,g=k=>m-k/d*(m-No),v=Xn.value,b=k=>k.points[v===null?k.points.length-1:v-(de-k.points.length)]??NaN,E=k=>!Number.isNaN(b(k))||n.every(B=>Number.isNaN(b(
+B))),N=k=>k===n.length-1?"c1":"c2",R=k=>{let B=i.current?.getBoundingClientRect();B&&(Xn.value=Math.min(de-1,Math.max(0,Math.round((k.clientX-B.left)/p*(de-1)))))},
+D=v===null?"now":`${Math.round((de-1-v)*at/60)} min ago`;return o("figure",{class:"chart",ref:i,onPointerMove:R,onPointerLeave:()=>Xn.value=null,children:[o("fi\
+gcaption",{children:[o("b",{children:e}),!a&&n.map((k,B)=>E(k)&&o("span",{class:`key ${N(B)} ${n.length===1?"only":""}`,children:[k.name," ",o("em",{children:Number.
+isNaN(b(k))?"\u2013":r(b(k))})," ",t]}))]}),a?o("p",{class:"placeholder soft",children:a}):null,o("svg",{role:"img","aria-label":`${e}, last 15 minutes`,children:[
 [0,.5,1].map(k=>o("line",{x1:"0",x2:p,y1:Math.round(g(d*k)),y2:Math.round(g(d*k))})),!a&&[.5,1].map(k=>o("text",{x:f,y:Math.round(g(d*k))+4,"text-anchor":"end",
-children:r(d*k)})),!a&&n.map((k,B)=>o("path",{class:M(B),d:Oa(k.points,h,g)})),v!==null&&!a&&o("line",{class:"cursor",x1:h(v),x2:h(v),y1:Lo,y2:m}),o("text",{class:"\
-time",x:"0",y:c-4,children:"15 min ago"}),o("text",{class:"time",x:p,y:c-4,"text-anchor":"end",children:D})]})]})}var Mo="application/json";function $t(e,t){let{method:n,path:r,type:s,body:a}=e.request,i=async()=>{await K(r,{method:n,headers:s?{"content-type":s}:{},body:a}),
-J(t),await uo()};pe.value={...e,run:i}}function No({id:e}){$t({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No \
-writes are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Mo,body:JSON.stringify({id:e})},confirmLabel:"Transfe\
-r leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Ia(e){if(!e.voter)return"This node is a read replica, so the quorum is no\
+children:r(d*k)})),!a&&n.map((k,B)=>o("path",{class:N(B),d:Ba(k.points,h,g)})),v!==null&&!a&&o("line",{class:"cursor",x1:h(v),x2:h(v),y1:No,y2:m}),o("text",{class:"\
+time",x:"0",y:c-4,children:"15 min ago"}),o("text",{class:"time",x:p,y:c-4,"text-anchor":"end",children:D})]})]})}var Po="application/json";function $t(e,t){let{method:n,path:r,type:s,body:a}=e.request,i=async()=>{await K(r,{method:n,headers:s?{"content-type":s}:{},body:a}),
+J(t),await fo()};se.value={...e,run:i}}function Ao({id:e}){$t({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No \
+writes are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Po,body:JSON.stringify({id:e})},confirmLabel:"Transfe\
+r leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Fa(e){if(!e.voter)return"This node is a read replica, so the quorum is no\
 t affected.";let t=H.value.filter(i=>i.voter&&i.id!==e.id),n=t.filter(i=>i.reachable).length,r=Math.floor(t.length/2)+1;if(t.length===0)return"This node is the \
 only voter. The cluster would no longer accept writes.";if(n<r)return`Only ${n} of the ${t.length} remaining voters are up. The cluster would lose its quorum an\
 d no longer accept writes.`;if(t.length===1)return"1 voter will remain. If it fails, the cluster is unavailable.";let s=n-r,a=`${t.length} voters will remain`;return s===
-0?`${a}, and ${t.length===2?"both":"all reachable voters"} must stay up to accept writes.`:`${a}, and ${s} of them can fail without losing the quorum.`}function Po(e){
-let{id:t}=e;$t({title:`Remove ${t} from the cluster?`,lines:[Ia(e),`${t} will have to join again to return to the cluster.`],request:{method:"DELETE",path:"/rem\
-ove",type:Mo,body:JSON.stringify({id:t})},confirmLabel:`Remove ${t}`,kind:"danger",permission:"remove"},`Removed ${t}.`)}function cn(){$t({title:"Check all repl\
+0?`${a}, and ${t.length===2?"both":"all reachable voters"} must stay up to accept writes.`:`${a}, and ${s} of them can fail without losing the quorum.`}function qo(e){
+let{id:t}=e;$t({title:`Remove ${t} from the cluster?`,lines:[Fa(e),`${t} will have to join again to return to the cluster.`],request:{method:"DELETE",path:"/rem\
+ove",type:Po,body:JSON.stringify({id:t})},confirmLabel:`Remove ${t}`,kind:"danger",permission:"remove"},`Removed ${t}.`)}function cn(){$t({title:"Check all repl\
 icas for consistency?",lines:["Each node reads its entire database at low priority. Writes are not blocked.","A node that diverges from the majority is quaranti\
 ned and resyncs automatically."],request:{method:"POST",path:"/quorlite/verify"},confirmLabel:"Run check",kind:"main",permission:"snapshot"},"Consistency check \
-started.")}function dn(){$t({title:`Take a snapshot on ${$.value}?`,lines:[`${$.value} truncates its log up to index ${T(wt.value)}, but keeps some trailing ent\
+started.")}function dn(){$t({title:`Take a snapshot on ${$.value}?`,lines:[`${$.value} truncates its log up to index ${T(xt.value)}, but keeps some trailing ent\
 ries for slow followers.`,"A follower that is further behind has to download a full snapshot."],request:{method:"POST",path:"/snapshot"},confirmLabel:"Take snap\
-shot",kind:"main",permission:"snapshot"},`Snapshot taken on ${$.value}.`)}function Ao(){$t({title:`Resync ${$.value}?`,lines:[`${$.value} stops serving requests\
+shot",kind:"main",permission:"snapshot"},`Snapshot taken on ${$.value}.`)}function Do(){$t({title:`Resync ${$.value}?`,lines:[`${$.value} stops serving requests\
  until it has downloaded the database from ${X.value}.`,"Use this if you know that this node's data is corrupt or has diverged."],request:{method:"POST",path:"/\
 quorlite/resync"},confirmLabel:"Resync",kind:"danger",permission:"load"},`${$.value} is resyncing.`)}var Rt=y(null);function Te(e){let t=n=>{let r=n.currentTarget;n.stopPropagation(),Rt.value=Rt.value?.button===r?null:{actions:e.actions(),anchor:r.getBoundingClientRect(),
 button:r}};return o("button",{type:"button",class:e.class,"aria-haspopup":"menu","aria-label":e.label,onClick:t,children:e.children})}var fn=()=>o("svg",{viewBox:"\
-0 0 16 16","aria-hidden":"true",children:[3,8,13].map(e=>o("circle",{class:"fill",cx:e,cy:"8",r:"1.3"}))});function qo(){let e=U(null),t=Rt.value;if(N(()=>{let a=()=>Rt.
-value=null;return addEventListener("click",a),addEventListener("resize",a),()=>{removeEventListener("click",a),removeEventListener("resize",a)}},[]),N(()=>e.current?.
+0 0 16 16","aria-hidden":"true",children:[3,8,13].map(e=>o("circle",{class:"fill",cx:e,cy:"8",r:"1.3"}))});function Oo(){let e=U(null),t=Rt.value;if(P(()=>{let a=()=>Rt.
+value=null;return addEventListener("click",a),addEventListener("resize",a),()=>{removeEventListener("click",a),removeEventListener("resize",a)}},[]),P(()=>e.current?.
 querySelector("[role=menuitem]")?.focus(),[t]),!t)return null;let n=a=>{let i=[...e.current?.querySelectorAll("[role=menuitem]")??[]],l={ArrowDown:1,ArrowUp:-1}[a.
 key];(a.key==="Escape"||a.key==="Tab")&&(Rt.value=null,t.button.focus()),l&&(a.preventDefault(),i.at((i.indexOf(document.activeElement)+l)%i.length)?.focus())},
 r=t.anchor.bottom+t.actions.length*28+16<innerHeight,s={right:`${Math.max(8,innerWidth-t.anchor.right)}px`,...r?{top:`${t.anchor.bottom+4}px`}:{bottom:`${innerHeight-
 t.anchor.top+4}px`}};return o("div",{class:"menu",role:"menu",ref:e,style:s,onKeyDown:n,children:t.actions.map(({name:a,red:i,href:l,run:u})=>l?o("a",{role:"men\
-uitem",tabIndex:-1,href:l,children:a}):o("button",{type:"button",role:"menuitem",tabIndex:-1,class:i?"red":"",onClick:u,children:a}))})}var Ua=5.2,Zn=10,Lt=e=>`calc((100% - 7px) * ${Math.max(0,1-Math.log10(Math.max(1,e/Zn))/Ua).toFixed(4)})`,$e=(e,t="")=>`${e.api_addr??""}/console/${t}`,Ha=e=>(e.
-api_addr??"").replace(/^https?:\/\//,"");function Ba(e){return e.reachable?e.quarantine?"quarantined":e.leader?"leader":e.voter||e.catching_up?"":"replica":"unr\
-eachable"}function Fa({member:e,lag:t}){let n=Ba(e);return o("div",{class:"track",role:"cell",children:[(t??0)>Zn&&o("i",{class:`gap ${n==="unreachable"?"unreac\
-hable":""}`,style:{left:Lt(t??0)}}),o("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:Lt(t??0)}})]})}function ja({member:e}){return e.reachable?e.quarantine?
+uitem",tabIndex:-1,href:l,children:a}):o("button",{type:"button",role:"menuitem",tabIndex:-1,class:i?"red":"",onClick:u,children:a}))})}var ja=5.2,Zn=10,Lt=e=>`calc((100% - 7px) * ${Math.max(0,1-Math.log10(Math.max(1,e/Zn))/ja).toFixed(4)})`,$e=(e,t="")=>`${e.api_addr??""}/console/${t}`,Va=e=>(e.
+api_addr??"").replace(/^https?:\/\//,"");function Ka(e){return e.reachable?e.quarantine?"quarantined":e.leader?"leader":e.voter||e.catching_up?"":"replica":"unr\
+eachable"}function Wa({member:e,lag:t}){let n=Ka(e);return o("div",{class:"track",role:"cell",children:[(t??0)>Zn&&o("i",{class:`gap ${n==="unreachable"?"unreac\
+hable":""}`,style:{left:Lt(t??0)}}),o("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:Lt(t??0)}})]})}function Ga({member:e}){return e.reachable?e.quarantine?
 o("span",{class:"state",children:"quarantined"}):e.leader?o(S,{children:"leader"}):e.id===$.value&&L.value?.store.raft?.state==="Candidate"?o(S,{children:"candi\
-date"}):o(S,{children:e.catching_up?"joining as voter":e.voter?"voter":"read replica"}):o("span",{class:"state",children:"unreachable"})}function Va(e){let t=yt.
+date"}):o(S,{children:e.catching_up?"joining as voter":e.voter?"voter":"read replica"}):o("span",{class:"state",children:"unreachable"})}function Qa(e){let t=wt.
 get(e.id);if(!t)return"";let n=`since ${new Date(t.since).toLocaleTimeString([],{hour:"2-digit",minute:"2-digit",hour12:!1})}`;return e.quarantine?`${e.quarantine.
 replace(/\.$/,"")}, ${n}. The node ${e.voter?"still votes, but ":""}serves no reads until it has resynced. If this happens again, check its disk and memory.`:`${/refused/i.
 test(e.error??"")?"Connection refused":"No response"} ${n}. Restart the node, and it will catch up automatically.${X.value?" Remove it only if the machine is pe\
-rmanently lost.":""}`}function Ka(e){let t=e.reachable&&e.id!==$.value?[{name:"Open console",href:$e(e)}]:[],n=e.voter&&e.reachable&&!e.quarantine&&!e.leader&&X.
-value&&q("leader-ops");return[...t,...n?[{name:"Make leader\u2026",run:()=>No(e)}]:[],...e.id===$.value&&!e.leader&&q("load")?[{name:"Resync\u2026",red:!0,run:Ao}]:
-[],...q("remove")&&X.value?[{name:"Remove\u2026",red:!0,run:()=>Po(e)}]:[]]}function Wa({member:e,gridRow:t}){let n=xt(e),s=(n??0)>Wn?sn(e.id):void 0,a=e.reachable?
-e.quarantine?"warn":"":"critical",i=Va(e),l=A.value?[]:Ka(e);return o("div",{class:`node ${a} ${(n??0)>Zn?"":"caught-up"}`,role:"row",style:{gridRow:t},children:[
-o("b",{class:"name",role:"cell",children:[e.id,e.id===$.value&&o("span",{class:"faint",children:" this node"})]}),o("span",{role:"cell",class:`role ${e.leader?"\
-leader":""}`,children:o(ja,{member:e})}),o("span",{class:"address",role:"cell",children:e.api_addr?o("a",{href:$e(e),children:Ha(e)}):o("span",{class:"faint",children:"\
-\u2013"})}),o(Fa,{member:e,lag:n}),o("span",{role:"cell",class:"behind num",children:[s!==void 0&&o("span",{class:"soft",children:[Z(s)," left"]}),(n??0)>=100?T(
-n??0):o("span",{class:"faint",children:n===void 0?"unknown":"up to date"})]}),o("span",{role:"cell",class:"time num",children:e.id!==$.value&&e.time!==void 0?an(
-e.time):"\u2013"}),o("span",{role:"cell",class:"version num",children:e.version.replace(/^v/,"")||"\u2013"}),o("span",{role:"cell",class:"more-cell",children:l.
-length>0&&o(Te,{label:`Actions for ${e.id}`,class:"icon",actions:()=>l,children:o(fn,{})})}),i&&o("p",{class:"reason",role:"cell",children:i})]})}var Ga=[[1e4,"\
-10,000"],[1e3,"1,000"],[100,"100"]];function Do(){let e=L.value?.store.raft?.purged_index??0,t=wt.value-e,n=e>0&&t>2e4;return o("div",{class:"nodes",role:"table",
-"aria-label":"Nodes",children:[o("div",{class:"head",role:"row",style:{gridRow:1},children:[o("span",{role:"columnheader",children:"Node"}),o("span",{role:"colu\
-mnheader",children:"Role"}),o("span",{role:"columnheader",children:"Console"}),o("div",{class:"track scale",role:"columnheader",children:[n&&o("span",{class:"ol\
-d",style:{right:`calc(100% - ${Lt(t)} + 8px)`},children:"needs a snapshot"}),Ga.map(([r,s])=>o("span",{style:{left:Lt(r)},children:s})),o("span",{class:"last",children:"\
-entries behind"})]}),o("span",{role:"columnheader",class:"num",children:"Lag"}),o("span",{role:"columnheader",class:"num",children:"Latency"}),o("span",{role:"c\
-olumnheader",class:"num",children:"Version"}),o("span",{role:"columnheader",children:o("span",{class:"sr-only",children:"Actions"})})]}),o("i",{class:"log","ari\
-a-hidden":"true",style:{gridRow:`1 / ${H.value.length+2}`},children:e>0&&o("i",{style:{width:Lt(t)}})}),H.value.map((r,s)=>o(Wa,{member:r,gridRow:s+2},r.id))]})}function pn(){let e=Ne.value,t=e?.get("quorlite_disk_free_bytes");return po({localId:$.value,leader:X.value,members:H.value,status:L.value,offlineSince:A.value,
-isStatusDenied:Me.value,disk:t===void 0?null:{free:t,watermark:e?.get("quorlite_disk_watermark_bytes")??0},lagOf:xt,catchUpSeconds:sn})}function er(){let e=H.value.
+rmanently lost.":""}`}function za(e){let t=e.reachable&&e.id!==$.value?[{name:"Open console",href:$e(e)}]:[],n=e.voter&&e.reachable&&!e.quarantine&&!e.leader&&X.
+value&&q("leader-ops");return[...t,...n?[{name:"Make leader\u2026",run:()=>Ao(e)}]:[],...e.id===$.value&&!e.leader&&q("load")?[{name:"Resync\u2026",red:!0,run:Do}]:
+[],...q("remove")&&X.value?[{name:"Remove\u2026",red:!0,run:()=>qo(e)}]:[]]}function Ja({member:e,gridRow:t}){let n=St(e),r=(n??0)>Wn,s=n!==void 0&&e.reachable&&
+!e.quarantine&&!M.value,a=r?sn(e.id):void 0,i=e.reachable?e.quarantine?"warn":"":"critical",l=Qa(e),u=M.value?[]:za(e);return o("div",{class:`node ${i} ${(n??0)>
+Zn?"":"caught-up"}`,role:"row",style:{gridRow:t},children:[o("b",{class:"name",role:"cell",children:[e.id,e.id===$.value&&o("span",{class:"faint",children:" thi\
+s node"})]}),o("span",{role:"cell",class:`role ${e.leader?"leader":""}`,children:o(Ga,{member:e})}),o("span",{class:"address",role:"cell",children:e.api_addr?o(
+"a",{href:$e(e),children:Va(e)}):o("span",{class:"faint",children:"\u2013"})}),o(Wa,{member:e,lag:n}),o("span",{role:"cell",class:"behind num",children:[a!==void 0&&
+o("span",{class:"soft",children:[Z(a)," left"]}),(n??0)>=100?T(n??0):o("span",{class:"faint",children:s?"up to date":"unknown"})]}),o("span",{role:"cell",class:"\
+time num",children:e.id!==$.value&&e.time!==void 0?an(e.time):"\u2013"}),o("span",{role:"cell",class:"version num",children:e.version.replace(/^v/,"")||"\u2013"}),
+o("span",{role:"cell",class:"more-cell",children:u.length>0&&o(Te,{label:`Actions for ${e.id}`,class:"icon",actions:()=>u,children:o(fn,{})})}),l&&o("p",{class:"\
+reason",role:"cell",children:l})]})}var Ya=[[1e4,"10,000"],[1e3,"1,000"],[100,"100"]];function Io(){let e=L.value?.store.raft?.purged_index??0,t=xt.value-e,n=e>
+0&&t>2e4;return o("div",{class:"nodes",role:"table","aria-label":"Nodes",children:[o("div",{class:"head",role:"row",style:{gridRow:1},children:[o("span",{role:"\
+columnheader",children:"Node"}),o("span",{role:"columnheader",children:"Role"}),o("span",{role:"columnheader",children:"Console"}),o("div",{class:"track scale",
+role:"columnheader",children:[n&&o("span",{class:"old",style:{right:`calc(100% - ${Lt(t)} + 8px)`},children:"needs a snapshot"}),Ya.map(([r,s])=>o("span",{style:{
+left:Lt(r)},children:s})),o("span",{class:"last",children:"entries behind"})]}),o("span",{role:"columnheader",class:"num",children:"Lag"}),o("span",{role:"colum\
+nheader",class:"num",children:"Latency"}),o("span",{role:"columnheader",class:"num",children:"Version"}),o("span",{role:"columnheader",children:o("span",{class:"\
+sr-only",children:"Actions"})})]}),o("i",{class:"log","aria-hidden":"true",style:{gridRow:`1 / ${H.value.length+2}`},children:e>0&&o("i",{style:{width:Lt(t)}})}),
+H.value.map((r,s)=>o(Ja,{member:r,gridRow:s+2},r.id))]})}function pn(){let e=Ne.value,t=e?.get("quorlite_disk_free_bytes");return ho({localId:$.value,leader:X.value,members:H.value,status:L.value,offlineSince:M.value,
+isStatusDenied:Me.value,disk:t===void 0?null:{free:t,watermark:e?.get("quorlite_disk_watermark_bytes")??0},lagOf:St,catchUpSeconds:sn})}function er(){let e=H.value.
 filter(t=>t.id!==$.value&&t.reachable&&t.api_addr);return e.length===0?null:o(S,{children:[" ","Try another node's console:"," ",e.map((t,n)=>o(S,{children:[n>0&&
-", ",o("a",{href:$e(t,location.hash),children:t.id})]})),"."]})}function Qa(){let e=pn(),t=L.value?.store.open&&!A.value,n=`quorlited -node-id n2 -join ${L.value?.
+", ",o("a",{href:$e(t,location.hash),children:t.id})]})),"."]})}function Xa(){let e=pn(),t=L.value?.store.open&&!M.value,n=`quorlited -node-id n2 -join ${L.value?.
 store.addr} data2`,r=H.value.length===1&&!e.level;return o("div",{class:`headline ${e.level} ${L.value?"":"delayed"}`,children:[o("div",{role:"status",children:[
 o("h1",{children:e.title}),o("p",{children:[e.text,e.showOtherConsoles&&o(er,{})]}),r&&o("p",{class:"command",children:[o("code",{children:n}),o("button",{onClick:()=>Y(
 n),children:"Copy"})]})]}),t&&o("div",{class:"actions",children:q("snapshot")&&o(S,{children:[o("button",{class:"plain",onClick:cn,children:"Check consistency\u2026"}),
-o("button",{class:"plain",onClick:dn,children:"Take snapshot\u2026"})]})})]})}var za=e=>e<10?e.toFixed(1):T(e);function Oo(e){let[t,n]=e>=1e9?["GB",1e9]:["MB",1e6];
-return{unit:t,format:r=>(r/n).toFixed(e/n<100?t==="GB"?2:1:0)}}function Ja(){let e=We.value,t=u=>e.map(u),n=(...u)=>Math.max(0,...e.flatMap(f=>u.map(c=>c(f))).filter(
-f=>f>0)),r=[...new Set(e.flatMap(u=>Object.keys(u.lag)))].sort(),s=Oo(n(u=>u.database,u=>u.log)),a=Oo(n(u=>u.memory)),i=H.value.find(u=>u.leader),l=de.value?null:
-i?o(S,{children:["Measured on ",o("a",{href:$e(i),children:"the leader"})]}):"Measured on the leader";return o("div",{class:"charts",children:[o(Ze,{title:"Writ\
-es",unit:"/s",lines:[{points:t(u=>u.writes)}],minScale:10}),o(Ze,{title:"Reads",unit:"/s",lines:[{points:t(u=>u.reads)}],minScale:10}),o(Ze,{title:"Write latenc\
-y",unit:"ms",lines:[{name:"p50",points:t(u=>u.p50)},{name:"p99",points:t(u=>u.p99)}],format:za,minScale:5,placeholder:l}),o(Ze,{title:"Replication lag",unit:"en\
-tries",lines:(r.length?r:[""]).map(u=>({name:u||$.value,points:t(f=>f.lag[u]??NaN)})),minScale:100}),o(Ze,{title:"Disk",unit:s.unit,lines:[{name:"log",points:t(
-u=>u.log)},{name:"database",points:t(u=>u.database)}],format:s.format,minScale:1e6}),o(Ze,{title:"Memory",unit:a.unit,lines:[{points:t(u=>u.memory)}],format:a.format,
-minScale:1e6})]})}function Ya(){let[e,t]=[Kn.value,Ne.value],n=de.value&&e&&t&&e!==t?oo(e,t):[],r=n.reduce((a,i)=>a+i.ms,0);if(r===0)return null;let s=a=>a<10?a.
+o("button",{class:"plain",onClick:dn,children:"Take snapshot\u2026"})]})})]})}var Za=e=>e<10?e.toFixed(1):T(e);function Uo(e){let[t,n]=e>=1e9?["GB",1e9]:["MB",1e6];
+return{unit:t,format:r=>(r/n).toFixed(e/n<100?t==="GB"?2:1:0)}}function ei(){let e=We.value,t=u=>e.map(u),n=(...u)=>Math.max(0,...e.flatMap(f=>u.map(c=>c(f))).filter(
+f=>f>0)),r=[...new Set(e.flatMap(u=>Object.keys(u.lag)))].sort(),s=Uo(n(u=>u.database,u=>u.log)),a=Uo(n(u=>u.memory)),i=H.value.find(u=>u.leader),l=fe.value?null:
+i?o(S,{children:["Measured on ",o("a",{href:$e(i),children:"the leader"})]}):"Measured on the leader";return o("div",{class:"charts",children:[o(et,{title:"Writ\
+es",unit:"/s",lines:[{points:t(u=>u.writes)}],minScale:10}),o(et,{title:"Reads",unit:"/s",lines:[{points:t(u=>u.reads)}],minScale:10}),o(et,{title:"Write latenc\
+y",unit:"ms",lines:[{name:"p50",points:t(u=>u.p50)},{name:"p99",points:t(u=>u.p99)}],format:Za,minScale:5,placeholder:l}),o(et,{title:"Replication lag",unit:"en\
+tries",lines:(r.length?r:[""]).map(u=>({name:u||$.value,points:t(f=>f.lag[u]??NaN)})),minScale:100}),o(et,{title:"Disk",unit:s.unit,lines:[{name:"log",points:t(
+u=>u.log)},{name:"database",points:t(u=>u.database)}],format:s.format,minScale:1e6}),o(et,{title:"Memory",unit:a.unit,lines:[{points:t(u=>u.memory)}],format:a.format,
+minScale:1e6})]})}function ti(){let[e,t]=[Kn.value,Ne.value],n=fe.value&&e&&t&&e!==t?ao(e,t):[],r=n.reduce((a,i)=>a+i.ms,0);if(r===0)return null;let s=a=>a<10?a.
 toFixed(2):T(a);return o("div",{class:"stages",children:[o("h2",{children:["An average write takes ",s(r)," ms"]}),o("ol",{children:n.map((a,i)=>o("li",{class:`\
-s${i} ${a.ms<r*.08?"small":""}`,style:{flex:`${a.ms/r} 0 0`},title:`${s(a.ms)} ms ${a.name}`,children:[o("b",{children:s(a.ms)})," ",a.name]}))})]})}var Io=[["H\
+s${i} ${a.ms<r*.08?"small":""}`,style:{flex:`${a.ms/r} 0 0`},title:`${s(a.ms)} ms ${a.name}`,children:[o("b",{children:s(a.ms)})," ",a.name]}))})]})}var Ho=[["H\
 TTP",e=>e.http],["Cluster",e=>({...e.cluster,mux:e.mux})],["Raft",e=>e.store.raft],["SQLite",e=>e.store.sqlite3],["Store",e=>Object.fromEntries(Object.entries(e.
 store).filter(([t])=>!["raft","sqlite3","snapshot_store","nodes"].includes(t)))],["Snapshots",e=>e.store.snapshot_store],["System",e=>({...e.os,...e.runtime,...e.
-build,...e.node})]];function Xa({tree:e}){let t=[],n=(r,s)=>{if(s!==null&&typeof s=="object"&&!Array.isArray(s))for(let[a,i]of Object.entries(s))n(r?`${r}.${a}`:
+build,...e.node})]];function ni({tree:e}){let t=[],n=(r,s)=>{if(s!==null&&typeof s=="object"&&!Array.isArray(s))for(let[a,i]of Object.entries(s))n(r?`${r}.${a}`:
 a,i);else t.push([r,typeof s=="string"?s:JSON.stringify(s)])};return n("",e),o("dl",{children:t.map(([r,s])=>o("div",{children:[o("dt",{children:r}),o("dd",{children:s||
-"\u2013"})]}))})}function Za(){let[e,t]=b(""),n=L.value;if(!n)return null;let r=JSON.stringify(n,null,2),s=Io.find(([a])=>a===e);return o("section",{class:"more",
-children:[o("p",{children:[o("span",{class:"faint",children:["Details for ",$.value]}),[...Io.map(([a])=>a),"Status as JSON"].map(a=>o("button",{class:"link","a\
-ria-expanded":e===a,onClick:()=>t(e===a?"":a),children:a}))]}),s&&o(Xa,{tree:s[1](n)}),e==="Status as JSON"&&o(S,{children:[o("button",{class:"plain",onClick:()=>Y(
-r),children:"Copy"}),o("pre",{tabIndex:0,children:r})]})]})}function Uo(){let e=L.value,t=e?.store.raft;return o("section",{class:`page cluster ${A.value?"stale":
-""}`,children:[o(Qa,{}),e?.store.open&&o(S,{children:[o(Do,{}),o("div",{class:"part",children:[o("h2",{children:$.value}),o("span",{class:"soft",children:["up ",
-Z(it(e.node.uptime))," \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft ",e.store.addr," \xB7 term ",t?.term]})]}),o(Ja,{}),o(Ya,{}),o(Za,{})]})]})}function lt(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new ke(ei(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
-exec(e.trim());if(t)return Uint8Array.from(t[1]?.match(/../g)??[],r=>parseInt(r,16));let n=/^'(.*)'$/s.exec(e);return n?(n[1]??"").replaceAll("''","'"):e}var ei=e=>e.
-replace(/^\+/,"").replace(/^(-?)0+(?=\d)/,"$1").replace(/^(-?)\./,"$10.").replace(/\.(?=e|$)/i,".0");function Ho(e){let t=lt(e);return t===null?"NULL":t instanceof
-ke?"number":t instanceof Uint8Array?"blob":"text"}var tr=e=>e.parameters.map((t,n)=>t==="?"?`?${n+1}`:t);function Bo(e,t){let n=tr(e).map(s=>lt(t[s]??""));return e.
+"\u2013"})]}))})}function ri(){let[e,t]=_(""),n=L.value;if(!n)return null;let r=JSON.stringify(n,null,2),s=Ho.find(([a])=>a===e);return o("section",{class:"more",
+children:[o("p",{children:[o("span",{class:"faint",children:["Details for ",$.value]}),[...Ho.map(([a])=>a),"Status as JSON"].map(a=>o("button",{class:"link","a\
+ria-expanded":e===a,onClick:()=>t(e===a?"":a),children:a}))]}),s&&o(ni,{tree:s[1](n)}),e==="Status as JSON"&&o(S,{children:[o("button",{class:"plain",onClick:()=>Y(
+r),children:"Copy"}),o("pre",{tabIndex:0,children:r})]})]})}function Bo(){let e=L.value,t=e?.store.raft;return o("section",{class:`page cluster ${M.value?"stale":
+""}`,children:[o(Xa,{}),e?.store.open&&o(S,{children:[o(Io,{}),o("div",{class:"part",children:[o("h2",{children:$.value}),o("span",{class:"soft",children:["up ",
+Z(lt(e.node.uptime))," \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft ",e.store.addr," \xB7 term ",t?.term]})]}),o(ei,{}),o(ti,{}),o(ri,{})]})]})}function ut(e){if(/^null$/i.test(e.trim()))return null;if(/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(e.trim()))return new ke(oi(e.trim()));let t=/^x'((?:[0-9a-f]{2})*)'$/i.
+exec(e.trim());if(t)return Uint8Array.from(t[1]?.match(/../g)??[],r=>parseInt(r,16));let n=/^'(.*)'$/s.exec(e);return n?(n[1]??"").replaceAll("''","'"):e}var oi=e=>e.
+replace(/^\+/,"").replace(/^(-?)0+(?=\d)/,"$1").replace(/^(-?)\./,"$10.").replace(/\.(?=e|$)/i,".0");function Fo(e){let t=ut(e);return t===null?"NULL":t instanceof
+ke?"number":t instanceof Uint8Array?"blob":"text"}var tr=e=>e.parameters.map((t,n)=>t==="?"?`?${n+1}`:t);function jo(e,t){let n=tr(e).map(s=>ut(t[s]??""));return e.
 parameters.length>0&&e.parameters.every(s=>!s.startsWith("?"))?{sql:e.sql,named:Object.fromEntries(e.parameters.map((s,a)=>[s.slice(1),n[a]??null]))}:{sql:e.sql,
-values:n}}var qe=26,Fo=3,ti=100,jo=64,ni=15e6,ri=0,mn=class{constructor(t){this.options=t;this.element.className="grid",this.element.tabIndex=0,this.element.setAttribute(
-"role","grid"),this.element.setAttribute("aria-label",t.label),this.#r.className="grid-head",this.#r.setAttribute("role","row"),this.#a.className="grid-space",this.#a.
-setAttribute("role","rowgroup"),this.element.append(this.#r,this.#a),this.element.addEventListener("scroll",()=>this.render(),{passive:!0}),this.element.addEventListener(
-"click",n=>this.#v(n)),this.element.addEventListener("dblclick",()=>t.open?.(this.rowAt(this.#t[0]),this.#t[1])),this.element.addEventListener("keydown",n=>this.#y(
-n)),this.#f.observe(this.element)}options;element=document.createElement("div");#r=document.createElement("div");#a=document.createElement("div");#i=new Map;#e=0;#o=null;#s=-1;#n=!1;#t=[
-0,0];#l=[];#u=[];#f=new ResizeObserver(()=>this.render());#d=`grid-${++ri}`;destroy(){this.#f.disconnect()}rowAt(t){return this.#o?.[t]??t}setRowCount(t){let n=this.#e===
-0||t<this.#e;t<this.#e&&(this.#o=null),this.#e=t,n&&this.#h(),this.element.setAttribute("aria-rowcount",String(t+1)),this.#a.style.height=`${Math.min(ni,t*qe)}p\
-x`,this.#o&&this.#o.length!==t&&this.#m(),this.render()}#h(){let{columns:t,value:n,numbered:r=!0}=this.options,s=Math.min(ti,this.#e),a=Array.from({length:s},(p,m)=>m);
-this.#u=t.map((p,m)=>{let d=a.map(h=>n(h,m)).filter(h=>h!==null);return this.options.numeric?.[m]??(d.length>0&&d.every(Xe))}),this.#l=t.map((p,m)=>{let d=Math.
-max(...a.map(h=>Ce(n(h,m)).length),4);return Math.round(Math.min(360,Math.max(56,p.length*7.6+28,d*7.3+26)))});let i=r?64:12,l=this.#l.at(-1)??0,u=this.#l.reduce(
-(p,m)=>p+m,i)-l,f=u+jo<=this.element.clientWidth?Math.min(l,jo):l,c=this.#l.slice(0,-1).map(p=>`${p}px`);this.element.style.setProperty("--columns",[`${i}px`,...c,
-`minmax(${f}px, 1fr)`].join(" ")),this.element.style.setProperty("--least",`${u+f}px`),this.#p()}#p(){let t=this.options.columns.map((n,r)=>{let s=document.createElement(
-"div");s.setAttribute("role","columnheader"),s.className=this.#u[r]?"num":"";let a=document.createElement(this.options.sortable?"button":"span");return a instanceof
+values:n}}var qe=26,Vo=3,si=100,rr=360,ai=64,ii=15e6,li=0,nr=document.createElement("canvas").getContext("2d");function ui(e){return nr?(nr.font="600 12px system-ui, sans\
+-serif",Math.ceil(nr.measureText(e).width)+28):rr}var mn=class{constructor(t){this.options=t;this.element.className="grid",this.element.tabIndex=0,this.element.
+setAttribute("role","grid"),this.element.setAttribute("aria-label",t.label),this.#r.className="grid-head",this.#r.setAttribute("role","row"),this.#a.className="\
+grid-space",this.#a.setAttribute("role","rowgroup"),this.element.append(this.#r,this.#a),this.element.addEventListener("scroll",()=>this.render(),{passive:!0}),
+this.element.addEventListener("click",n=>this.#v(n)),this.element.addEventListener("dblclick",()=>t.open?.(this.rowAt(this.#t[0]),this.#t[1])),this.element.addEventListener(
+"keydown",n=>this.#y(n)),this.#f.observe(this.element)}options;element=document.createElement("div");#r=document.createElement("div");#a=document.createElement(
+"div");#i=new Map;#e=0;#o=null;#s=-1;#n=!1;#t=[0,0];#l=[];#u=[];#f=new ResizeObserver(()=>this.render());#d=`grid-${++li}`;destroy(){this.#f.disconnect()}rowAt(t){
+return this.#o?.[t]??t}setRowCount(t){let n=this.#e===0||t<this.#e;t<this.#e&&(this.#o=null),this.#e=t,n&&this.#h(),this.element.setAttribute("aria-rowcount",String(
+t+1)),this.#a.style.height=`${Math.min(ii,t*qe)}px`,this.#o&&this.#o.length!==t&&this.#m(),this.render()}#h(){let{columns:t,value:n,numbered:r=!0}=this.options,
+s=Math.min(si,this.#e),a=Array.from({length:s},(h,g)=>g);this.#u=t.map((h,g)=>{let v=a.map(b=>n(b,g)).filter(b=>b!==null);return this.options.numeric?.[g]??(v.length>
+0&&v.every(Ze))});let i=t.map(h=>Math.min(rr,ui(this.options.sortable?`${h} \u2193`:h)));this.#l=i.map((h,g)=>{let v=Math.max(...a.map(b=>Ce(n(b,g)).length),4);
+return Math.round(Math.min(rr,Math.max(56,h,v*7.3+26)))});let l=r?64:12,u=this.#l.at(-1)??0,f=this.#l.reduce((h,g)=>h+g,l)-u,c=Math.min(u,Math.max(ai,i.at(-1)??
+0)),p=f+c<=this.element.clientWidth?c:u,m=this.#u.at(-1)?`${u}px`:"1fr",d=this.#l.slice(0,-1).map(h=>`${h}px`);this.element.style.setProperty("--columns",[`${l}\
+px`,...d,`minmax(${p}px, ${m})`].join(" ")),this.element.style.setProperty("--least",`${f+p}px`),this.#p()}#p(){let t=this.options.columns.map((n,r)=>{let s=document.
+createElement("div");s.setAttribute("role","columnheader"),s.className=this.#u[r]?"num":"";let a=document.createElement(this.options.sortable?"button":"span");return a instanceof
 HTMLButtonElement&&(a.tabIndex=-1),a.textContent=n,a.title=n,a.dataset.column=String(r),s.append(a),r===this.#s&&(s.setAttribute("aria-sort",this.#n?"descending":
 "ascending"),a.insertAdjacentText("beforeend",this.#n?" \u2193":" \u2191")),s});this.#r.replaceChildren(document.createElement("span"),...t)}#g(t){let{columns:n,
 value:r,mark:s,link:a,numbered:i=!0}=this.options,l=this.rowAt(t),u=document.createElement("div");u.className=`grid-row ${s?.(l,-1)??""}`,u.setAttribute("role",
@@ -444,7 +449,7 @@ value:r,mark:s,link:a,numbered:i=!0}=this.options,l=this.rowAt(t),u=document.cre
 1)),u.append(f);for(let c=0;c<n.length;c++){let p=r(l,c),m=document.createElement("span"),d=t===this.#t[0]&&c===this.#t[1];m.setAttribute("role","gridcell"),m.className=
 `${p===null?"null":this.#u[c]?"num":""} ${s?.(l,c)??""} ${d?"at":""}`,m.dataset.cell=`${t},${c}`,d&&(m.id=`${this.#d}-at`);let h=p===null?void 0:a?.(l,c);if(h){
 let g=document.createElement("a");g.href=h,g.tabIndex=-1,g.textContent=Ce(p),m.append(g)}else m.textContent=Ce(p);u.append(m)}return u}render(t=!1){let n=Math.max(
-0,Math.floor(this.element.scrollTop/qe)-Fo),r=Math.min(this.#e,n+Math.ceil(this.element.clientHeight/qe)+2*Fo);for(let[a,i]of this.#i)!t&&a>=n&&a<r||(i.remove(),
+0,Math.floor(this.element.scrollTop/qe)-Vo),r=Math.min(this.#e,n+Math.ceil(this.element.clientHeight/qe)+2*Vo);for(let[a,i]of this.#i)!t&&a>=n&&a<r||(i.remove(),
 this.#i.delete(a));let s=document.createDocumentFragment();for(let a=n;a<r;a++){if(this.#i.has(a))continue;let i=this.#g(a);this.#i.set(a,i),s.append(i)}this.#a.
 append(s),this.#e>0&&this.element.setAttribute("aria-activedescendant",`${this.#d}-at`)}#v(t){let n=t.target,r=n.closest("[data-cell]")?.dataset.cell,s=n.closest(
 "button[data-column]")?.dataset.column;r&&this.select(...r.split(",").map(Number)),s&&this.#_(Number(s))}select(t,n){let r=this.#t;this.#t=[Math.min(this.#e-1,Math.
@@ -454,7 +459,7 @@ get(t)?.querySelector(`[data-cell="${t},${n}"]`)}#b(){let[t,n]=this.#t,r=t*qe,[s
 element.scrollTop=r),r+qe>this.element.scrollTop+a-s&&(this.element.scrollTop=r+qe-a+s);let i=this.#l.slice(0,n).reduce((u,f)=>u+f,this.options.numbered===!1?12:
 64),l=this.#l[n]??0;i<this.element.scrollLeft&&(this.element.scrollLeft=n===0?0:i),i+l>this.element.scrollLeft+this.element.clientWidth&&(this.element.scrollLeft=
 i+l-this.element.clientWidth)}#_(t){this.#s===t&&this.#n?[this.#s,this.#n]=[-1,!1]:[this.#s,this.#n]=[t,this.#s===t],this.#m(),this.#p(),this.render(!0)}#m(){let t=this.#s;
-if(t<0){this.#o=null;return}let n=i=>i===null?0:Xe(i)?1:typeof i=="string"?2:3,r=Array.from({length:this.#e},(i,l)=>this.options.value(l,t)),s=Uint8Array.from(r,
+if(t<0){this.#o=null;return}let n=i=>i===null?0:Ze(i)?1:typeof i=="string"?2:3,r=Array.from({length:this.#e},(i,l)=>this.options.value(l,t)),s=Uint8Array.from(r,
 n),a=this.#n?-1:1;this.#o=Int32Array.from({length:this.#e},(i,l)=>l).sort((i,l)=>{let[u,f]=[r[i],r[l]],c=(s[i]??0)-(s[l]??0);return c?c*a:u<f?-a:u>f?a:i-l})}#y(t){
 if(t.target!==this.element)return;let[n,r]=this.#t,s=Math.max(1,Math.floor(this.element.clientHeight/qe)-2),a=t.ctrlKey||t.metaKey,i=this.#e-1,u={ArrowUp:[a?0:n-
 1,r],ArrowDown:[a?i:n+1,r],ArrowLeft:[n,r-1],ArrowRight:[n,r+1],PageUp:[n-s,r],PageDown:[n+s,r],Home:[0,r],End:[i,r]}[t.key],f=this.rowAt(n);if(u)this.select(...u);else{
@@ -462,283 +467,286 @@ if(this.#e===0)return;if(t.key==="Enter")this.options.open?.(f,r);else if(t.key=
 Y(ee(this.options.value(f,r)));else if(t.key==="Escape")this.element.blur();else return}t.preventDefault()}cellBox(t,n){let r=this.#o?this.#o.indexOf(t):t;return this.#c(
 r,n)?.getBoundingClientRect()}};function hn(e){let t=U(null),n=U(null);return ve(()=>{let r=new mn(e.options);return n.current=r,t.current?.replaceChildren(r.element),r.setRowCount(e.rows),e.grid?.(
 r),()=>{r.destroy(),e.grid?.(null)}},[e.source]),ve(()=>n.current?.setRowCount(e.rows),[e.rows]),ve(()=>n.current?.render(!0),[e.version]),o("div",{class:"resul\
-t-body",ref:t})}var Vo=1e4,Ko=e=>/[",\r\n]/.test(e)?`"${e.replaceAll('"','""')}"`:e;function oi(e){return typeof e=="bigint"?e.toString():JSON.stringify(e instanceof Uint8Array?
-ee(e):e)}var Wo={csv:e=>`${e.map(Ko).join()}\r
+t-body",ref:t})}var Ko=1e4,Wo=e=>/[",\r\n]/.test(e)?`"${e.replaceAll('"','""')}"`:e;function ci(e){return typeof e=="bigint"?e.toString():JSON.stringify(e instanceof Uint8Array?
+ee(e):e)}var Go={csv:e=>`${e.map(Wo).join()}\r
 `,json:()=>`[
 `,markdown:e=>`| ${e.join(" | ")} |
 |${e.map(()=>" --- |").join("")}
-`};function Go(e,t,n,r){return e==="csv"?`${n.map(s=>Ko(ee(s))).join()}\r
+`};function Qo(e,t,n,r){return e==="csv"?`${n.map(s=>Wo(ee(s))).join()}\r
 `:e==="markdown"?`| ${n.map(s=>Ce(s).replaceAll("|","\\|")).join(" | ")} |
 `:`${r?"":`,
-`}{${n.map((s,a)=>`${JSON.stringify(t[a])}:${oi(s)}`).join()}}`}var Qo=e=>e==="json"?`
+`}{${n.map((s,a)=>`${JSON.stringify(t[a])}:${ci(s)}`).join()}}`}var zo=e=>e==="json"?`
 ]
-`:"";function zo(e,t,n){return Wo[e](t)+n.map((r,s)=>Go(e,t,r,s===0)).join("")+Qo(e)}var si={csv:"text/csv",json:"application/json",markdown:"text/markdown"};async function nr(e,t){
-let{columns:n}=t,r=[],s=0,a=i=>{for(let l=0;l<i.length;l+=Vo)r.push(i.slice(l,l+Vo).map(u=>Go(e,n,u,s++===0)).join(""));return!0};if(t.state==="truncated"){J("F\
-etching all rows\u2026");let i=await fe(`/db/query?blob_array&stored_dates&level=${t.level}`,[t.statement],(u,f,c)=>({columns:n}=f,a(c))),l=i.error??i.results[0]?.
-error;if(l)return J(`Download failed: ${l}`)}else a(t.rows);_o([Wo[e](n),...r,Qo(e)],`result.${e}`,si[e]),J(`${Q(s,"row")} saved.`)}var ai=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
-function*ii(e){for(let t of e.matchAll(ai)){let n=t[0],[r,s]=[t.index,t.index+n.length],a=t[1]??t[2]??t[3];/^(?:\s|--|\/\*)/.test(n)||(a!==void 0?yield{kind:"wo\
+`:"";function Jo(e,t,n){return Go[e](t)+n.map((r,s)=>Qo(e,t,r,s===0)).join("")+zo(e)}var di={csv:"text/csv",json:"application/json",markdown:"text/markdown"};async function or(e,t){
+let{columns:n}=t,r=[],s=0,a=i=>{for(let l=0;l<i.length;l+=Ko)r.push(i.slice(l,l+Ko).map(u=>Qo(e,n,u,s++===0)).join(""));return!0};if(t.state==="truncated"){J("F\
+etching all rows\u2026");let i=await pe(`/db/query?blob_array&stored_dates&level=${t.level}`,[t.statement],(u,f,c)=>({columns:n}=f,a(c))),l=i.error??i.results[0]?.
+error;if(l)return J(`Download failed: ${l}`)}else a(t.rows);wo([Go[e](n),...r,zo(e)],`result.${e}`,di[e]),J(`${Q(s,"row")} saved.`)}var fi=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
+function*Xo(e){for(let t of e.matchAll(fi)){let n=t[0],[r,s]=[t.index,t.index+n.length],a=t[1]??t[2]??t[3];/^(?:\s|--|\/\*)/.test(n)||(a!==void 0?yield{kind:"wo\
 rd",text:`"${a}`,from:r,to:s}:/^(?:\?|[:@$].)/.test(n)?yield{kind:"parameter",text:n,from:r,to:s}:/^[\p{L}_]/u.test(n)?yield{kind:"word",text:n,from:r,to:s}:yield{
-kind:{";":"end","(":"open",")":"close"}[n]??"other",text:n,from:r,to:s})}}var li=new Set(["SELECT","VALUES","EXPLAIN","PRAGMA"]),ui=new Set(["SELECT","VALUES","\
-INSERT","REPLACE","UPDATE","DELETE"]),me=e=>li.has(e.verb);function De(e){let t=[],n=[];for(let r of ii(e))r.kind!=="end"||ci(n)?n.push(r):(n.length&&t.push(Jo(
-e,n)),n=[]);return n.length&&t.push(Jo(e,n)),t}function ci(e){let t=e.slice(0,4).map(s=>s.text.toUpperCase());return t[0]==="CREATE"&&(t[1]==="TRIGGER"||/^TEMP(ORARY)?$/.
-test(t[1]??"")&&t[2]==="TRIGGER")?!(e.at(-1)?.text.toUpperCase()==="END"&&e.at(-2)?.kind==="end"):!1}function Jo(e,t){let[n,r]=[t[0]?.from??0,t.at(-1)?.to??0],s=t.
+kind:{";":"end","(":"open",")":"close"}[n]??"other",text:n,from:r,to:s})}}var pi=new Set(["SELECT","VALUES","EXPLAIN","PRAGMA"]),mi=new Set(["SELECT","VALUES","\
+INSERT","REPLACE","UPDATE","DELETE"]),me=e=>pi.has(e.verb);function De(e){let t=[],n=[];for(let r of Xo(e))r.kind!=="end"||hi(n)?n.push(r):(n.length&&t.push(Yo(
+e,n)),n=[]);return n.length&&t.push(Yo(e,n)),t}function hi(e){let t=e.slice(0,4).map(s=>s.text.toUpperCase());return t[0]==="CREATE"&&(t[1]==="TRIGGER"||/^TEMP(ORARY)?$/.
+test(t[1]??"")&&t[2]==="TRIGGER")?!(e.at(-1)?.text.toUpperCase()==="END"&&e.at(-2)?.kind==="end"):!1}function Yo(e,t){let[n,r]=[t[0]?.from??0,t.at(-1)?.to??0],s=t.
 filter(a=>a.kind==="parameter").map(a=>a.text);return{sql:e.slice(n,r),from:n,to:r,line:e.slice(0,n).split(`
-`).length,verb:di(t),parameters:s.filter((a,i)=>a==="?"||s.indexOf(a)===i),words:new Set(t.filter(a=>a.kind==="word").map(a=>a.text.replace(/^"/,"").toLowerCase()))}}
-function di(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0;for(let r of e)if(r.kind==="open"&&n++,r.kind==="close"&&n--,n===0&&r.kind==="w\
-ord"&&ui.has(r.text.toUpperCase()))return r.text.toUpperCase();return t}function rr(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var fi=1e5,pi=64*1024*1024,Yo=1e3,mi=5,Pt=y([]),ae=y(null),ie=y(null),I=y(null),et="failed",gn="new";addEventListener("pagehide",()=>{I.value&&K("/db/transactio\
+`).length,verb:gi(t),parameters:s.filter((a,i)=>a==="?"||s.indexOf(a)===i),words:new Set(t.filter(a=>a.kind==="word").map(a=>a.text.replace(/^"/,"").toLowerCase()))}}
+function gi(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0;for(let r of e)if(r.kind==="open"&&n++,r.kind==="close"&&n--,n===0&&r.kind==="w\
+ord"&&mi.has(r.text.toUpperCase()))return r.text.toUpperCase();return t}function Zo(e){if(e.verb!=="DROP")return;let t=[...Xo(e.sql)],n=(s,a)=>t[s]?.text.toUpperCase()===
+a,r=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&r?e.sql.slice(r.from):void 0}function sr(e,t){return e.find(n=>t<=n.to+1)??e.at(-1)}var vi=1e5,bi=64*1024*1024,es=1e3,_i=5,Pt=y([]),le=y(null),ue=y(null),I=y(null),tt="failed",gn="new";addEventListener("pagehide",()=>{I.value&&K("/db/transactio\
 n/rollback",{method:"POST",headers:{"x-quorlite-transaction":I.value},keepalive:!0}).catch(()=>{}),I.value=null});function At({level:e,freshness:t,strict:n}){let r=e===
 "none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${r}&blob_array&stored_dates&timings`}var Mt=[],qt=()=>{Pt.value=
-Mt.map(e=>({...e}))};function Xo(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,
-level:n}}function or(e,t,n){let r=0,s=!1;return(a,i,l)=>{let u=e[a];if(!u)return!0;u.columns=i.columns;let f=n?fi-u.rows.length:1/0;for(let c of l.length>f?l.slice(
+Mt.map(e=>({...e}))};function ts(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,
+level:n}}function ar(e,t,n){let r=0,s=!1;return(a,i,l)=>{let u=e[a];if(!u)return!0;u.columns=i.columns;let f=n?vi-u.rows.length:1/0;for(let c of l.length>f?l.slice(
 0,f):l)u.rows.push(c);return r+=l.reduce((c,p)=>c+p.reduce((m,d)=>m+(typeof d=="string"||d instanceof Uint8Array?d.length:8),0),0),u.count=u.rows.length,u.seconds=
-(performance.now()-t)/1e3,s||(s=!0,requestAnimationFrame(()=>{s=!1,qt()})),!n||l.length<=f&&r<pi}}var hi=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(
-e);function sr(e,t,n){let r=(performance.now()-n)/1e3;e.forEach((s,a)=>{let i=t.results[a];s.seconds=r,s.servedBy=t.servedBy,s.index=t.index,s.columns=i?.columns??
-s.columns,s.affected=hi(s.part.verb)?i?.rows_affected??0:void 0,s.warning=i?.warning??"",s.lastId=i?.last_insert_id,s.error=i?.error??t.error??(i||t.isTruncated?
+(performance.now()-t)/1e3,s||(s=!0,requestAnimationFrame(()=>{s=!1,qt()})),!n||l.length<=f&&r<bi}}var yi=e=>["INSERT","REPLACE","UPDATE","DELETE","WITH"].includes(
+e);function ir(e,t,n){let r=(performance.now()-n)/1e3;e.forEach((s,a)=>{let i=t.results[a];s.seconds=r,s.servedBy=t.servedBy,s.index=t.index,s.columns=i?.columns??
+s.columns,s.affected=yi(s.part.verb)?i?.rows_affected??0:void 0,s.warning=i?.warning??"",s.lastId=i?.last_insert_id,s.error=i?.error??t.error??(i||t.isTruncated?
 "":"Skipped because an earlier statement failed."),s.state=t.isTruncated?"truncated":s.error?"failed":"done"}),qt()}function Nt(e,t,n){for(let r of e)r.state="f\
-ailed",r.error=n.aborted?"Canceled.":t.message;qt()}async function Zo(e,t,n){let r=`/db/query${At(t)}`;for(let s=1;;s++){let a=performance.now();try{let i=await fe(
-r,[e.statement],or([e],a,!0),{signal:n});return ie.value=null,sr([e],i,a)}catch(i){if(!(i instanceof G&&i.status===503&&s<mi)||n.aborted)return Nt([e],i,n);ie.value=
-{text:`${i.message.replace(/\.$/,"")}. Retrying in 1 s.`},await new Promise(u=>setTimeout(u,Yo))}}}async function es(e,t,n,r){let s=performance.now(),a=()=>{rs(
-async i=>es(e,t,n,i))};try{let i=e.map(p=>p.statement),u=`${e.some(p=>me(p.part)||/\breturning\b/i.test(p.part.sql))?"/db/request":"/db/execute"}${At(t)}`,f=await fe(
-u,i,or(e,s,!1),{signal:r,headers:{"idempotency-key":n}});sr(e,f,s);let c=e.some(p=>p.error);f.code==="outcome_unknown"?ie.value={text:"The outcome of this write\
- is unknown. It is safe to retry: the write will not be applied twice.",retry:a}:c&&e.length>1&&(ie.value={text:"All statements were rolled back."}),!c&&e.some(
-p=>vo(p.part.verb))&&oe()}catch(i){Nt(e,i,r),i instanceof G&&i.status===503?ie.value={text:"Nothing was written.",retry:a}:(i instanceof Ke||r.aborted)&&(ie.value=
-{text:"The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",retry:a})}}var gi=["COMMIT","END","ROLLBACK"],ar=e=>gi.includes(
-e.verb)&&!e.words.has("to");function vi(e){if(e.some(n=>n.part.verb==="SAVEPOINT"))return!0;let t=e.findLastIndex(n=>n.part.verb==="BEGIN");return t>=0&&!e.slice(
-t).some(n=>ar(n.part))}async function ts(e,t,n,r,s){let a=I.value?I.value===et&&e.verb==="BEGIN":["BEGIN","SAVEPOINT"].includes(e.verb);if(I.value===et){if(gn="\
-new",!a&&!ar(e))throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");if(!a){if(I.value=null,e.verb==="ROLLBACK")return{
+ailed",r.error=n.aborted?"Canceled.":t.message;qt()}async function ns(e,t,n){let r=`/db/query${At(t)}`;for(let s=1;;s++){let a=performance.now();try{let i=await pe(
+r,[e.statement],ar([e],a,!0),{signal:n});return ue.value=null,ir([e],i,a)}catch(i){if(!(i instanceof G&&i.status===503&&s<_i)||n.aborted)return Nt([e],i,n);ue.value=
+{text:`${i.message.replace(/\.$/,"")}. Retrying in 1 s.`},await new Promise(u=>setTimeout(u,es))}}}async function rs(e,t,n,r){let s=performance.now(),a=()=>{as(
+async i=>rs(e,t,n,i))};try{let i=e.map(p=>p.statement),u=`${e.some(p=>me(p.part)||/\breturning\b/i.test(p.part.sql))?"/db/request":"/db/execute"}${At(t)}`,f=await pe(
+u,i,ar(e,s,!1),{signal:r,headers:{"idempotency-key":n}});ir(e,f,s);let c=e.some(p=>p.error);f.code==="outcome_unknown"?ue.value={text:"The outcome of this write\
+ is unknown. It is safe to retry: the write will not be applied twice.",retry:a}:c&&e.length>1&&(ue.value={text:"All statements were rolled back."}),!c&&e.some(
+p=>_o(p.part.verb))&&oe()}catch(i){Nt(e,i,r),i instanceof G&&i.status===503?ue.value={text:"Nothing was written.",retry:a}:(i instanceof Ke||r.aborted)&&(ue.value=
+{text:"The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",retry:a})}}var wi=["COMMIT","END","ROLLBACK"],lr=e=>wi.includes(
+e.verb)&&!e.words.has("to");function xi(e){if(e.some(n=>n.part.verb==="SAVEPOINT"))return!0;let t=e.findLastIndex(n=>n.part.verb==="BEGIN");return t>=0&&!e.slice(
+t).some(n=>lr(n.part))}async function os(e,t,n,r,s){let a=I.value?I.value===tt&&e.verb==="BEGIN":["BEGIN","SAVEPOINT"].includes(e.verb);if(I.value===tt){if(gn="\
+new",!a&&!lr(e))throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");if(!a){if(I.value=null,e.verb==="ROLLBACK")return{
 results:[{}],servedBy:null,index:0,isTruncated:!1};throw new Error("could not commit: the transaction has already failed")}}let i={"x-quorlite-session":gn};a?I.
-value=et:I.value&&(i["x-quorlite-transaction"]=I.value);let l=await fe(`/db/request${n}`,[t],r,{signal:s,headers:i});return l.session&&l.code!=="outcome_unknown"&&
-(gn=l.session,I.value=l.transaction??(a?et:null)),l}async function bi(e,t,n){I.value||(gn="new");for(let[r,s]of e.entries()){let a=performance.now();try{sr([s],
-await ts(s.part,s.statement,At(t),or([s],a,!1),n),a)}catch(i){let l=i instanceof G&&i.status===409||n.aborted,u=ar(s.part);l&&I.value&&!((u||s.part.verb==="RELE\
-ASE")&&n.aborted)&&(I.value=u?null:et),Nt([s],i instanceof G&&i.status===409?new Error(JSON.parse(i.message).error):i,n)}if(s.error)return Nt(e.slice(r+1),new Error(
-"Skipped because an earlier statement failed."),n)}}async function ir(e){try{let{error:t}=await ts({verb:e,words:new Set},{sql:e},"",()=>!0);if(t)throw new Error(
-t);ie.value={text:e==="COMMIT"?"The transaction was committed.":"The transaction was rolled back."}}catch(t){let n=t instanceof G&&t.status===409;n&&(I.value=null),
-ie.value={text:n?JSON.parse(t.message).error:t.message}}}var tt=y(null);function vn(){tt.value?.abort(),tt.value=null}async function ns(e){let t=new AbortController,
-{signal:n}=t;for(tt.value=t;!n.aborted&&Mt[0];){let{part:r,statement:s}=Mt[0];try{let a=await K(`/db/subscribe?level=${e.level}`,{method:"POST",headers:{"conten\
-t-type":"application/json"},body:ze([s]),signal:n});for await(let i of to(a)){let{error:l}=JSON.parse(i);if(l)throw new G(200,l);let u=Xo(r,s,e.level);if(await Zo(
-u,e,n),n.aborted)return;Mt=[u],qt()}}catch(a){if(n.aborted)return;if(a instanceof G&&a.status!==503)return ie.value={text:`Could not watch this query: ${a.message}`},
-vn()}await new Promise(a=>setTimeout(a,Yo))}}async function rs(e){vn(),ae.value?.abort();let t=new AbortController;ae.value=t,ie.value=null;try{await e(t.signal)}finally{
-ae.value===t&&(ae.value=null)}}function os(e,t){let n=e.map(({part:r,statement:s})=>Xo(r,s,t.level));return Mt=n,qt(),rs(async r=>{if(I.value||vi(n))return bi(n,
-t,r);if(n.some(s=>!me(s.part)))return es(n,t,Pe(),r);for(let s of n)r.aborted?Nt([s],null,r):await Zo(s,t,r)})}function ss(e,t,n){if(!me(e.part))return e.index?
+value=tt:I.value&&(i["x-quorlite-transaction"]=I.value);let l=await pe(`/db/request${n}`,[t],r,{signal:s,headers:i});return l.session&&l.code!=="outcome_unknown"&&
+(gn=l.session,I.value=l.transaction??(a?tt:null)),l}async function Si(e,t,n){I.value||(gn="new");for(let[r,s]of e.entries()){let a=performance.now();try{ir([s],
+await os(s.part,s.statement,At(t),ar([s],a,!1),n),a)}catch(i){let l=i instanceof G&&i.status===409||n.aborted,u=lr(s.part);l&&I.value&&!((u||s.part.verb==="RELE\
+ASE")&&n.aborted)&&(I.value=u?null:tt),Nt([s],i instanceof G&&i.status===409?new Error(JSON.parse(i.message).error):i,n)}if(s.error)return Nt(e.slice(r+1),new Error(
+"Skipped because an earlier statement failed."),n)}}async function ur(e){try{let{error:t}=await os({verb:e,words:new Set},{sql:e},"",()=>!0);if(t)throw new Error(
+t);ue.value={text:e==="COMMIT"?"The transaction was committed.":"The transaction was rolled back."}}catch(t){let n=t instanceof G&&t.status===409;n&&(I.value=null),
+ue.value={text:n?JSON.parse(t.message).error:t.message}}}var nt=y(null);function vn(){nt.value?.abort(),nt.value=null}async function ss(e){let t=new AbortController,
+{signal:n}=t;for(nt.value=t;!n.aborted&&Mt[0];){let{part:r,statement:s}=Mt[0];try{let a=await K(`/db/subscribe?level=${e.level}`,{method:"POST",headers:{"conten\
+t-type":"application/json"},body:Je([s]),signal:n});for await(let i of ro(a)){let{error:l}=JSON.parse(i);if(l)throw new G(200,l);let u=ts(r,s,e.level);if(await ns(
+u,e,n),n.aborted)return;Mt=[u],qt()}}catch(a){if(n.aborted)return;if(a instanceof G&&a.status!==503)return ue.value={text:`Could not watch this query: ${a.message}`},
+vn()}await new Promise(a=>setTimeout(a,es))}}async function as(e){vn(),le.value?.abort();let t=new AbortController;le.value=t,ue.value=null;try{await e(t.signal)}finally{
+le.value===t&&(le.value=null)}}function is(e,t){let n=e.map(({part:r,statement:s})=>ts(r,s,t.level));return Mt=n,qt(),as(async r=>{if(I.value||xi(n))return Si(n,
+t,r);if(n.some(s=>!me(s.part)))return rs(n,t,Pe(),r);for(let s of n)r.aborted?Nt([s],null,r):await ns(s,t,r)})}function ls(e,t,n){if(!me(e.part))return e.index?
 `at log index ${e.index.toLocaleString("en-US")}`:"";let r=e.level==="weak"||e.level==="strong",s=r?n||"the leader":t||"this node";return`read on ${s}${s===n&&(r||
-de.value)?", the leader,":""} at level ${e.level}`}var _i=[["rows","Rows"],["chart","Chart"],["plan","Plan"]];function yi(e){return e.state==="failed"?"failed":e.columns.length===0?e.state==="running"?"running":
-e.affected===void 0?"done":`${Q(e.affected,"row")} changed`:`${e.state==="truncated"?"first ":""}${Q(e.count,"row")}`}function as({settings:e}){let[t,n]=b(0),[r,
-s]=b("rows"),a=Pt.value,i=a[0]?.rows;N(()=>n(Math.max(0,a.length-1)),[i]);let l=a.findIndex(f=>f.state==="failed");N(()=>{l>=0&&n(l)},[l]);let u=a[t]??a.at(-1);
+fe.value)?", the leader,":""} at level ${e.level}`}var Ei=[["rows","Rows"],["chart","Chart"],["plan","Plan"]];function ki(e){return e.state==="failed"?"failed":e.columns.length===0?e.state==="running"?"running":
+e.affected===void 0?"done":`${Q(e.affected,"row")} changed`:`${e.state==="truncated"?"first ":""}${Q(e.count,"row")}`}function us({settings:e}){let[t,n]=_(0),[r,
+s]=_("rows"),a=Pt.value,i=a[0]?.rows;P(()=>n(Math.max(0,a.length-1)),[i]);let l=a.findIndex(f=>f.state==="failed");P(()=>{l>=0&&n(l)},[l]);let u=a[t]??a.at(-1);
 return u?o("section",{class:"result","aria-label":"Results",children:[o("div",{class:"tabs",children:[a.map((f,c)=>o("button",{"aria-pressed":f===u,class:f.state===
-"failed"?"failed":"",onClick:()=>n(c),children:["Line ",f.part.line," ",o("span",{children:yi(f)})]})),o("span",{class:"grow"}),me(u.part)&&a.length===1&&!I.value&&
-(u.state==="done"||tt.value)&&o("button",{"aria-pressed":tt.value!==null,title:"Refresh the result whenever it changes",onClick:()=>tt.value?vn():void ns(e),children:"\
-Watch"}),me(u.part)&&_i.map(([f,c])=>o("button",{"aria-pressed":r===f,onClick:()=>s(f),children:c}))]}),o(wi,{}),o(xi,{result:u,view:me(u.part)?r:"rows"}),o(ki,
-{result:u,settings:e})]}):o("div",{class:"result empty soft delayed",children:ae.value?"Running\u2026":"Run a statement to see its results here."})}function wi(){
-let e=ie.value;return e&&o("p",{class:"banner",role:"status",children:[e.text," ",e.retry&&o("button",{onClick:e.retry,children:"Retry"})]})}function xi({result:e,
-view:t}){let[n,r]=b(null);if(e.state==="failed"&&t!=="plan")return o("div",{class:"result-body",children:o("p",{class:"error",role:"alert",children:e.error})});
-if(t==="plan")return o(Ei,{result:e});if(e.columns.length===0){let a=e.affected===void 0?"Done.":`${Q(e.affected,"row")} changed${e.index?` at log index ${T(e.index)}`:
+"failed"?"failed":"",onClick:()=>n(c),children:["Line ",f.part.line," ",o("span",{children:ki(f)})]})),o("span",{class:"grow"}),me(u.part)&&a.length===1&&!I.value&&
+(u.state==="done"||nt.value)&&o("button",{"aria-pressed":nt.value!==null,title:"Refresh the result whenever it changes",onClick:()=>nt.value?vn():void ss(e),children:"\
+Watch"}),me(u.part)&&Ei.map(([f,c])=>o("button",{"aria-pressed":r===f,onClick:()=>s(f),children:c}))]}),o(Ci,{}),o(Ti,{result:u,view:me(u.part)?r:"rows"}),o(Li,
+{result:u,settings:e})]}):o("div",{class:"result empty soft delayed",children:le.value?"Running\u2026":"Run a statement to see its results here."})}function Ci(){
+let e=ue.value;return e&&o("p",{class:"banner",role:"status",children:[e.text," ",e.retry&&o("button",{onClick:e.retry,children:"Retry"})]})}function Ti({result:e,
+view:t}){let[n,r]=_(null);if(e.state==="failed"&&t!=="plan")return o("div",{class:"result-body",children:o("p",{class:"error",role:"alert",children:e.error})});
+if(t==="plan")return o(Ri,{result:e});if(e.columns.length===0){let a=e.affected===void 0?"Done.":`${Q(e.affected,"row")} changed${e.index?` at log index ${T(e.index)}`:
 ""}.`,i=e.part.verb==="INSERT"&&e.lastId?` Last insert ID: ${e.lastId}.`:"";return o("div",{class:"result-body empty",children:[o("p",{children:e.state==="runni\
-ng"?"Running\u2026":a+i}),e.warning&&o("p",{class:"warning",role:"status",children:e.warning})]})}if(t==="chart")return o(Si,{result:e});let s={columns:e.columns,
+ng"?"Running\u2026":a+i}),e.warning&&o("p",{class:"warning",role:"status",children:e.warning})]})}if(t==="chart")return o($i,{result:e});let s={columns:e.columns,
 value:(a,i)=>e.rows[a]?.[i]??null,sortable:!0,label:`Rows of line ${e.part.line}`,open:(a,i)=>r(ee(e.rows[a]?.[i]??null))};return o(S,{children:[o(hn,{source:e.
 rows,rows:e.count,options:s}),n!==null&&o(Ae,{label:"Full value",class:"value",onClose:()=>r(null),children:[o("pre",{tabIndex:0,children:n}),o("form",{onSubmit:a=>(a.
 preventDefault(),r(null)),children:[o("button",{type:"button",class:"plain",onClick:()=>Y(n),children:"Copy"}),o("button",{class:"plain",autofocus:!0,children:"\
-Close"})]})]})]})}var lr=40;function Si({result:e}){let{columns:t,rows:n}=e,r=t.map((p,m)=>n.length>0&&n.slice(0,100).every(d=>d[m]===null||Xe(d[m]??null))),[s,
-a]=b(Math.max(0,r.lastIndexOf(!0))),[i,l]=b(Math.max(0,r.indexOf(!1)));if(!r.includes(!0))return o("div",{class:"result-body empty",children:"A chart requires a\
- numeric column."});let u=n.slice(0,lr),f=Math.max(...u.map(p=>Math.abs(Number(p[s]??0))),Number.MIN_VALUE),c=(p,m,d,h)=>o("label",{class:"pick",children:[p," ",
+Close"})]})]})]})}var cr=40;function $i({result:e}){let{columns:t,rows:n}=e,r=t.map((p,m)=>n.length>0&&n.slice(0,100).every(d=>d[m]===null||Ze(d[m]??null))),[s,
+a]=_(Math.max(0,r.lastIndexOf(!0))),[i,l]=_(Math.max(0,r.indexOf(!1)));if(!r.includes(!0))return o("div",{class:"result-body empty",children:"A chart requires a\
+ numeric column."});let u=n.slice(0,cr),f=Math.max(...u.map(p=>Math.abs(Number(p[s]??0))),Number.MIN_VALUE),c=(p,m,d,h)=>o("label",{class:"pick",children:[p," ",
 o("select",{value:m,onChange:g=>d(Number(g.currentTarget.value)),children:t.map((g,v)=>h(v)&&o("option",{value:v,children:g}))})]});return o("div",{class:"resul\
-t-body bars",tabIndex:0,role:"group","aria-label":"Chart",children:[o("p",{children:[c("Values",s,a,p=>r[p]===!0)," ",c("Labels",i,l,()=>!0),n.length>lr&&o("spa\
-n",{class:"soft",children:[" Showing the first ",lr," rows."]})]}),u.map(p=>o("div",{children:[o("span",{children:Ce(p[i]??null)}),o("i",{style:{width:`${Math.abs(
-Number(p[s]??0))/f*62}%`}}),o("b",{children:Ce(p[s]??null)})]}))]})}function ur({text:e}){return/^SCAN (?!CONSTANT)/.test(e)?/USING (COVERING )?INDEX/.test(e)?"\
-full index scan":"full table scan":/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(e)?"temporary sort":/AUTOMATIC/.test(e)?"builds a temporary index":""}function Ei({
-result:e}){let[t,n]=b(null);N(()=>{n(null);let s={...e.statement,sql:`EXPLAIN QUERY PLAN ${e.part.sql}`};Je([s],"&level=none").then(([a])=>{let i=new Map([[0,-1]]),
+t-body bars",tabIndex:0,role:"group","aria-label":"Chart",children:[o("p",{children:[c("Values",s,a,p=>r[p]===!0)," ",c("Labels",i,l,()=>!0),n.length>cr&&o("spa\
+n",{class:"soft",children:[" Showing the first ",cr," rows."]})]}),u.map(p=>o("div",{children:[o("span",{children:Ce(p[i]??null)}),o("i",{style:{width:`${Math.abs(
+Number(p[s]??0))/f*62}%`}}),o("b",{children:Ce(p[s]??null)})]}))]})}function dr({text:e}){return/^SCAN (?!CONSTANT)/.test(e)?/USING (COVERING )?INDEX/.test(e)?"\
+full index scan":"full table scan":/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(e)?"temporary sort":/AUTOMATIC/.test(e)?"builds a temporary index":""}function Ri({
+result:e}){let[t,n]=_(null);P(()=>{n(null);let s={...e.statement,sql:`EXPLAIN QUERY PLAN ${e.part.sql}`};Ye([s],"&level=none").then(([a])=>{let i=new Map([[0,-1]]),
 l=(a?.rows??[]).map(([u,f,,c])=>{let p=(i.get(f)??-1)+1;return i.set(u,p),{depth:p,text:String(c)}});n(l)},a=>n(a.message))},[e.statement]);let r=Fe(()=>Array.isArray(
-t)&&t.some(s=>ur(s)==="full table scan"),[t]);return t===null?o("div",{class:"result-body empty soft delayed",children:"Loading\u2026"}):typeof t=="string"?o("d\
+t)&&t.some(s=>dr(s)==="full table scan"),[t]);return t===null?o("div",{class:"result-body empty soft delayed",children:"Loading\u2026"}):typeof t=="string"?o("d\
 iv",{class:"result-body",children:o("p",{class:"error",role:"alert",children:t})}):o("div",{class:"result-body",tabIndex:0,role:"group","aria-label":"Plan",children:[
-o("ol",{class:"plan",children:t.map(s=>o("li",{class:ur(s)==="full table scan"?"warn":"",style:{marginLeft:`${s.depth*24}px`},children:[o("code",{children:s.text}),
-o("span",{children:ur(s)})]}))}),r&&o("p",{class:"hint",children:"SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this."})]})}
-function ki({result:e,settings:t}){let{columns:n,rows:r,state:s}=e,a=me(e.part)?`/db/query${At(t)}`:"/db/request",i={type:"application/json",body:ze([e.statement])},
-l=u=>()=>Y(zo(u,n,r),`${Q(r.length,"row")} copied.`);return o("div",{class:"foot",children:[o("span",{role:"status",children:[s==="running"&&"Running\u2026 ",n.
-length>0&&`${s==="truncated"?"First ":""}${Q(e.count,"row")} in `,an(e.seconds)]}),o("span",{children:s==="failed"?"":ss(e,$.value,X.value)}),s==="truncated"&&o(
+o("ol",{class:"plan",children:t.map(s=>o("li",{class:dr(s)==="full table scan"?"warn":"",style:{marginLeft:`${s.depth*24}px`},children:[o("code",{children:s.text}),
+o("span",{children:dr(s)})]}))}),r&&o("p",{class:"hint",children:"SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this."})]})}
+function Li({result:e,settings:t}){let{columns:n,rows:r,state:s}=e,a=me(e.part)?`/db/query${At(t)}`:"/db/request",i={type:"application/json",body:Je([e.statement])},
+l=u=>()=>Y(Jo(u,n,r),`${Q(r.length,"row")} copied.`);return o("div",{class:"foot",children:[o("span",{role:"status",children:[s==="running"&&"Running\u2026 ",n.
+length>0&&`${s==="truncated"?"First ":""}${Q(e.count,"row")} in `,an(e.seconds)]}),o("span",{children:s==="failed"?"":ls(e,$.value,X.value)}),s==="truncated"&&o(
 "span",{children:"Result truncated. Use Download to get all rows."}),o("span",{class:"grow"}),n.length>0&&s!=="running"&&o(S,{children:[o(Te,{label:"Copy these \
 rows",actions:()=>[{name:"Copy as CSV",run:l("csv")},{name:"Copy as JSON",run:l("json")},{name:"Copy as Markdown",run:l("markdown")}],children:"Copy\u2026"}),o(
-Te,{label:"Download all rows",actions:()=>[{name:"Download CSV",run:()=>{nr("csv",e)}},{name:"Download JSON",run:()=>{nr("json",e)}}],children:"Download\u2026"})]}),
-o("button",{onClick:()=>Y(on(a,i),"Copied as a curl command."),children:"Copy as curl"})]})}var Ci=100;function cr(e,t){try{return JSON.parse(localStorage.getItem(e)??"null")??t}catch{return t}}var _n=(e,t)=>localStorage.setItem(e,JSON.stringify(t)),ue=y(
-cr("query.text","")),Ot=y(0),Dt=y({}),Ie=y(cr("query.history",[])),Oe=y({level:"weak",freshness:"",strict:!1,...cr("query.settings",{})}),le=null;function yn(e){
-ue.value=e,le?.setText(e),location.hash="query"}function wn(){let e=le?.selection();if(e&&e.from!==e.to){let n=ue.value.slice(0,e.from).split(`
-`).length-1;return De(ue.value.slice(e.from,e.to)).map(r=>({...r,line:r.line+n}))}let t=rr(De(ue.value),Ot.value);return t?[t]:[]}function ut(e){if(e.length===0||
-A.value)return!0;le?.markErrorLine(0);let t=ue.value.trim();Ie.value=[t,...Ie.value.filter(r=>r!==t)].slice(0,Ci),_n("query.history",Ie.value);let n=e.map(r=>({
-part:r,statement:Bo(r,Dt.value)}));return os(n,Oe.value).then(()=>le?.markErrorLine(Pt.value.find(r=>r.state==="failed")?.part.line??0)),!0}function Ti(){let e=ue.
-value,t=e===""?0:Ie.value.indexOf(e)+1;if(e!==""&&t===0||e.includes(`
-`))return!1;let n=Ie.value[t];return n===void 0||e!==""&&Ot.value!==e.length?!1:(le?.setText(n),!0)}function $i(){let e=U(null),[t,n]=b("");N(()=>{let s=!1;return import("./editor.js").
-then(({mountEditor:a})=>{s||!e.current||(le=a(e.current,{text:ue.value,statements:De,onChange:(i,l)=>{ue.value=i,Ot.value=l,_n("query.text",i)},keys:{"Mod-Enter":()=>ut(
-wn()),"Mod-Shift-Enter":()=>ut(De(ue.value)),ArrowUp:Ti}}),Ot.value=0,r(),le.focus())},()=>n("Could not load the editor. Reload the page.")),()=>{s=!0,le?.destroy(),
-le=null}},[]);let r=()=>le?.setSchema(Object.fromEntries((O.value?.tables??[]).map(s=>[s.name,s.columns.map(({name:a,type:i})=>({label:a,detail:i}))])));return N(
-r,[O.value]),o("div",{class:"editor",ref:e,children:t})}function Ri(){let e=O.value?.tables??[],t=new Set(De(ue.value).flatMap(r=>[...r.words])),n=e.filter(r=>t.
+Te,{label:"Download all rows",actions:()=>[{name:"Download CSV",run:()=>{or("csv",e)}},{name:"Download JSON",run:()=>{or("json",e)}}],children:"Download\u2026"})]}),
+o("button",{onClick:()=>Y(on(a,i),"Copied as a curl command."),children:"Copy as curl"})]})}var Mi=100;function fr(e,t){try{return JSON.parse(localStorage.getItem(e)??"null")??t}catch{return t}}var _n=(e,t)=>localStorage.setItem(e,JSON.stringify(t)),ce=y(
+fr("query.text","")),Ot=y(0),Dt=y({}),Ie=y(fr("query.history",[])),Oe=y({level:"weak",freshness:"",strict:!1,...fr("query.settings",{})}),ae=null;function yn(e){
+ce.value=e,ae?.setText(e),location.hash="query"}function wn(){let e=ae?.selection();if(e&&e.from!==e.to){let n=ce.value.slice(0,e.from).split(`
+`).length-1;return De(ce.value.slice(e.from,e.to)).map(r=>({...r,line:r.line+n}))}let t=sr(De(ce.value),Ot.value);return t?[t]:[]}function ct(e){if(ae?.closeCompletion(),
+e.length===0||M.value)return!0;let t=[...new Set(e.flatMap(r=>Zo(r)??[]))];if(t.length===0)return cs(e),!0;let n=t.length===1?"table":"tables";return se.value={
+title:`Drop ${n} ${ze(t)}?`,lines:[`All rows in the ${n} will be deleted on every node.`,"After the change is committed, you can undo it only by restoring a bac\
+kup."],confirmLabel:`Drop ${n}`,kind:"danger",permission:"execute",run:async()=>cs(e)},!0}function cs(e){ae?.markErrorLine(0);let t=ce.value.trim();Ie.value=[t,
+...Ie.value.filter(r=>r!==t)].slice(0,Mi),_n("query.history",Ie.value);let n=e.map(r=>({part:r,statement:jo(r,Dt.value)}));is(n,Oe.value).then(()=>ae?.markErrorLine(
+Pt.value.find(r=>r.state==="failed")?.part.line??0))}function Ni(){let e=ce.value,t=e===""?0:Ie.value.indexOf(e)+1;if(e!==""&&t===0||e.includes(`
+`))return!1;let n=Ie.value[t];return n===void 0||e!==""&&Ot.value!==e.length?!1:(ae?.setText(n),!0)}function Pi(){let e=U(null),[t,n]=_("");P(()=>{let s=!1;return import("./editor.js").
+then(({mountEditor:a})=>{s||!e.current||(ae=a(e.current,{text:ce.value,statements:De,onChange:(i,l)=>{ce.value=i,Ot.value=l,_n("query.text",i)},keys:{"Mod-Enter":()=>ct(
+wn()),"Mod-Shift-Enter":()=>ct(De(ce.value)),ArrowUp:Ni}}),Ot.value=0,r(),ae.focus())},()=>n("Could not load the editor. Reload the page.")),()=>{s=!0,ae?.destroy(),
+ae=null}},[]);let r=()=>ae?.setSchema(Object.fromEntries((O.value?.tables??[]).map(s=>[s.name,s.columns.map(({name:a,type:i})=>({label:a,detail:i}))])));return P(
+r,[O.value]),o("div",{class:"editor",ref:e,children:t})}function Ai(){let e=O.value?.tables??[],t=new Set(De(ce.value).flatMap(r=>[...r.words])),n=e.filter(r=>t.
 has(r.name.toLowerCase()));return e.length===0?o("p",{class:"soft delayed",children:O.value?"No tables yet.":"Loading\u2026"}):o(S,{children:(n.length?n:e).map(
 r=>o(S,{children:[o("h2",{children:o("a",{href:`#data/${encodeURIComponent(r.name)}`,children:r.name})}),n.length>0&&o("ul",{children:r.columns.map(s=>o("li",{children:[
-s.name,o("span",{children:[s.type,s.key>0&&", key"]})]}))})]}))})}function Li(){if(Ie.value.length===0)return o("p",{class:"soft",children:"Queries that you run\
+s.name,o("span",{children:[s.type,s.key>0&&", key"]})]}))})]}))})}function qi(){if(Ie.value.length===0)return o("p",{class:"soft",children:"Queries that you run\
  appear here. The history is stored in this browser."});let e=()=>{Ie.value=[],_n("query.history",[])};return o(S,{children:[o("ul",{class:"history",children:Ie.
-value.map(t=>o("li",{children:o("button",{title:t,onClick:()=>(le?.setText(t),le?.focus()),children:t.replace(/\s+/g," ").slice(0,80)})}))}),o("button",{class:"\
-plain",onClick:e,children:"Clear"})]})}var It=y([]);function bn(){document.hidden||A.value||!q("leader-ops")||_e("/quorlite/queries").then(({queries:e})=>It.value=
-e,()=>{})}function Mi(){if(!q("leader-ops"))return o("p",{class:"soft",children:"Viewing running queries requires the leader-ops permission."});if(It.value.length===
+value.map(t=>o("li",{children:o("button",{title:t,onClick:()=>(ae?.setText(t),ae?.focus()),children:t.replace(/\s+/g," ").slice(0,80)})}))}),o("button",{class:"\
+plain",onClick:e,children:"Clear"})]})}var It=y([]);function bn(){document.hidden||M.value||!q("leader-ops")||_e("/quorlite/queries").then(({queries:e})=>It.value=
+e,()=>{})}function Di(){if(!q("leader-ops"))return o("p",{class:"soft",children:"Viewing running queries requires the leader-ops permission."});if(It.value.length===
 0)return o("p",{class:"soft",children:"No queries are running on this node."});let e=t=>K(`/quorlite/queries?id=${t}`,{method:"DELETE"}).then(bn,bn);return o("u\
 l",{class:"reads",children:It.value.map(({id:t,sql:n,age:r,client:s})=>o("li",{children:[o("code",{title:n,children:n.replace(/\s+/g," ").slice(0,60)}),o("span",
-{children:[Z(r),", ",s??"another node"," ",o("button",{onClick:()=>e(t),children:"Cancel"})]})]}))})}var is={Tables:Ri,History:Li,Running:Mi};function Ni(){let[
-e,t]=b("Tables");N(()=>{bn();let r=setInterval(bn,3e3);return()=>clearInterval(r)},[]);let n=is[e];return o("aside",{class:"sidebar","aria-label":"Query tools",
-children:[o("div",{class:"tabs",children:Object.keys(is).map(r=>o("button",{"aria-pressed":e===r,onClick:()=>t(r),children:[r," ",r==="Running"&&It.value.length>
-0&&o("em",{children:It.value.length})]}))}),o("div",{class:"sidebar-body",tabIndex:0,role:"group","aria-label":e,children:o(n,{})})]})}function Pi({parts:e}){let t=[
+{children:[Z(r),", ",s??"another node"," ",o("button",{onClick:()=>e(t),children:"Cancel"})]})]}))})}var ds={Tables:Ai,History:qi,Running:Di};function Oi(){let[
+e,t]=_("Tables");P(()=>{bn();let r=setInterval(bn,3e3);return()=>clearInterval(r)},[]);let n=ds[e];return o("aside",{class:"sidebar","aria-label":"Query tools",
+children:[o("div",{class:"tabs",children:Object.keys(ds).map(r=>o("button",{"aria-pressed":e===r,onClick:()=>t(r),children:[r," ",r==="Running"&&It.value.length>
+0&&o("em",{children:It.value.length})]}))}),o("div",{class:"sidebar-body",tabIndex:0,role:"group","aria-label":e,children:o(n,{})})]})}function Ii({parts:e}){let t=[
 ...new Set(e.flatMap(tr))];return o(S,{children:t.map(n=>o("label",{class:"parameter",children:[o("code",{children:n}),o("input",{value:Dt.value[n]??"",size:12,
-"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:r=>Dt.value={...Dt.value,[n]:r.currentTarget.value},onKeyDown:r=>r.key==="Enter"&&ut(wn())}),
-o("span",{class:"faint",children:Ho(Dt.value[n]??"")})]}))})}function Ai(){let e=Oe.value,t=n=>{Oe.value={...e,...n},_n("query.settings",Oe.value)};return o(S,{
+"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:r=>Dt.value={...Dt.value,[n]:r.currentTarget.value},onKeyDown:r=>r.key==="Enter"&&ct(wn())}),
+o("span",{class:"faint",children:Fo(Dt.value[n]??"")})]}))})}function Ui(){let e=Oe.value,t=n=>{Oe.value={...e,...n},_n("query.settings",Oe.value)};return o(S,{
 children:[e.level==="none"&&o(S,{children:[o("label",{class:"pick",children:["Freshness ",o("input",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t({freshness:n.
 currentTarget.value})})]}),o("label",{class:"pick",children:[o("input",{type:"checkbox",checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.currentTarget.
-checked})})," strict"]})]}),o("label",{class:"pick",children:["Read consistency"," ",o("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:go.
-map(n=>o("option",{children:n}))})]})]})}function qi(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),ut(e.shiftKey?De(ue.value):
-wn()))}function ls(){N(()=>{oe()},[]);let e=De(ue.value),t=rr(e,Ot.value),n=Ge.value&&t!==void 0&&!me(t),r=q("execute");return o("section",{class:"page query",onKeyDown:qi,
-children:[o("h1",{class:"sr-only",children:"Query"}),o("div",{class:"write-area",children:[o($i,{}),o(Ni,{})]}),o("div",{class:"run",children:[ae.value?o("butto\
-n",{class:"main",onClick:()=>ae.value?.abort(),children:"Stop"}):o("button",{class:"main",disabled:!t||n||A.value!==null,onClick:()=>ut(wn()),children:["Run ",o(
-"kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&o("button",{class:"plain",disabled:ae.value!==null||Ge.value||A.value!==null,onClick:()=>ut(e),children:"Run all"}),
-I.value&&o(S,{children:[o("span",{children:I.value===et?"The transaction failed. None of its changes were committed.":"A transaction is open."}),o("button",{disabled:ae.
-value!==null,onClick:()=>ir("COMMIT"),children:"Commit"}),o("button",{disabled:ae.value!==null,onClick:()=>ir("ROLLBACK"),children:"Roll back"})]}),o(Pi,{parts:t?
+checked})})," strict"]})]}),o("label",{class:"pick",children:["Read consistency"," ",o("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:bo.
+map(n=>o("option",{children:n}))})]})]})}function Hi(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),ct(e.shiftKey?De(ce.value):
+wn()))}function fs(){P(()=>{oe()},[]);let e=De(ce.value),t=sr(e,Ot.value),n=Ge.value&&t!==void 0&&!me(t),r=q("execute");return o("section",{class:"page query",onKeyDown:Hi,
+children:[o("h1",{class:"sr-only",children:"Query"}),o("div",{class:"write-area",children:[o(Pi,{}),o(Oi,{})]}),o("div",{class:"run",children:[le.value?o("butto\
+n",{class:"main",onClick:()=>le.value?.abort(),children:"Stop"}):o("button",{class:"main",disabled:!t||n||M.value!==null,onClick:()=>ct(wn()),children:["Run ",o(
+"kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&o("button",{class:"plain",disabled:le.value!==null||Ge.value||M.value!==null,onClick:()=>ct(e),children:"Run all"}),
+I.value&&o(S,{children:[o("span",{children:I.value===tt?"The transaction failed. None of its changes were committed.":"A transaction is open."}),o("button",{disabled:le.
+value!==null,onClick:()=>ur("COMMIT"),children:"Commit"}),o("button",{disabled:le.value!==null,onClick:()=>ur("ROLLBACK"),children:"Roll back"})]}),o(Ii,{parts:t?
 [t]:[]}),n&&o("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),Ge.value&&!n&&Oe.value.level!=="none"&&o("button",{onClick:()=>Oe.
 value={...Oe.value,level:"none"},children:"Switch to level none to read without a leader"}),!r&&o("span",{class:"soft",children:[Ee.value.user?`${Ee.value.user}\
- has`:"You have"," read-only access."]}),o("span",{class:"grow"}),o(Ai,{})]}),o(as,{settings:Oe.value})]})}var Ut=200,he=y({}),Di=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function ct(e){if(e.type!=="table")return[];let t=Gn(
-e),n=t.map(a=>e.columns.find(i=>i.name===a));return n.length===1&&n[0]?.type==="integer"||e.withoutRowid||t.length>0&&n.every(a=>a?.notNull)?t.map(W):[Di(e)]}function Ht(e,t){
-return typeof e=="string"&&/^x'([0-9a-f]{2})*'$/i.test(e)?Ye(e):(t.push(e),"?")}async function us(e,t,n,r){let s=ct(e),a=e.columns.map(_=>`+${W(_.name)}`),i=n?.
+ has`:"You have"," read-only access."]}),o("span",{class:"grow"}),o(Ui,{})]}),o(us,{settings:Oe.value})]})}var Ut=200,he=y({}),Bi=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function dt(e){if(e.type!=="table")return[];let t=Gn(
+e),n=t.map(a=>e.columns.find(i=>i.name===a));return n.length===1&&n[0]?.type==="integer"||e.withoutRowid||t.length>0&&n.every(a=>a?.notNull)?t.map(W):[Bi(e)]}function Ht(e,t){
+return typeof e=="string"&&/^x'([0-9a-f]{2})*'$/i.test(e)?Xe(e):(t.push(e),"?")}async function ps(e,t,n,r){let s=dt(e),a=e.columns.map(b=>`+${W(b.name)}`),i=n?.
 direction==="newer",l=[],u=t.trim()?[`(${t}
-)`]:[],f=_=>_.length===1?_[0]:`(${_.join(", ")})`;n&&s.length&&u.push(`${f(s)} ${i?">":"<"} ${f(n.key.map(_=>Ht(_,l)))}`);let c=s.length?` ORDER BY ${s.map(_=>`${_}\
- ${i?"ASC":"DESC"}`).join(", ")}`:"",p=u.length?` WHERE ${u.join(" AND ")}`:"",m=`SELECT ${[...s.map(_=>`+${_}`),...a].join(", ")} FROM ${W(e.name)}${p}${c} LIM\
-IT ${Ut+1}`,[d]=await Je([{sql:m,values:l}],`&level=${r}`),h=(d?.rows??[]).map(_=>({key:_.slice(0,s.length),cells:_.slice(s.length)})),g=h.length>Ut,v=h.slice(0,
-Ut);return i&&v.reverse(),{rows:v,hasNewer:i?g:n!==null,hasOlder:s.length>0&&(i||g)}}async function dt(e,t="",n=""){let r=t.trim()?` WHERE (${t}
-)`:"",s=`&level=none${n&&`&db_timeout=${n}`}`,i=(await Je([{sql:`SELECT count(*) FROM ${W(e.name)}${r}`}],s).catch(()=>[]))[0]?.rows[0]?.[0]??null;return Xe(i)?
-Number(i):null}var ge=y(new Map),dr=(e,t)=>JSON.stringify([e.name,...t.key.map(n=>`${typeof n} ${ee(n)}`)]),ft=(e,t)=>ge.value.get(dr(e,t)),Sn=e=>[...ge.value.values()].filter(
-t=>t.table.name===e.name);function cs(e){let t=new Map(ge.value),n=dr(e.table,e.row);e.isDeleted||e.changes.size>0?t.set(n,e):t.delete(n),ge.value=t}var ds=e=>e instanceof
-ke?e.text:Ye(e);function fr(e,t,n,r){let s=ft(e,t),a=new Map(s?.changes);ds(r)===Ye(t.cells[n]??null)?a.delete(n):a.set(n,r),cs({table:e,row:t,changes:a,isDeleted:!1})}
-function fs(e,t){cs({table:e,row:t,changes:new Map,isDeleted:!ft(e,t)?.isDeleted})}function pr(e){let t=new Map(ge.value);for(let n of e)t.delete(dr(n.table,n.row));
-ge.value=t}function mr(e,t,n){let r=ft(e,t)?.changes;if(!r?.has(n))return t.cells[n]??null;let s=r.get(n)??null;return s instanceof ke?Number(s.text):s}function ps({
-table:e,row:t,changes:n,isDeleted:r},s=Ht){let a=[],i=g=>W(e.columns[g]?.name??""),l=[...n].map(([g,v])=>`${i(g)} = ${s(v,a)}`),u=ct(e),f=u.map((g,v)=>`${g} = ${s(
+)`]:[],f=b=>b.length===1?b[0]:`(${b.join(", ")})`;n&&s.length&&u.push(`${f(s)} ${i?">":"<"} ${f(n.key.map(b=>Ht(b,l)))}`);let c=s.length?` ORDER BY ${s.map(b=>`${b}\
+ ${i?"ASC":"DESC"}`).join(", ")}`:"",p=u.length?` WHERE ${u.join(" AND ")}`:"",m=`SELECT ${[...s.map(b=>`+${b}`),...a].join(", ")} FROM ${W(e.name)}${p}${c} LIM\
+IT ${Ut+1}`,[d]=await Ye([{sql:m,values:l}],`&level=${r}`),h=(d?.rows??[]).map(b=>({key:b.slice(0,s.length),cells:b.slice(s.length)})),g=h.length>Ut,v=h.slice(0,
+Ut);return i&&v.reverse(),{rows:v,hasNewer:i?g:n!==null,hasOlder:s.length>0&&(i||g)}}async function ft(e,t="",n=""){let r=t.trim()?` WHERE (${t}
+)`:"",s=`&level=none${n&&`&db_timeout=${n}`}`,i=(await Ye([{sql:`SELECT count(*) FROM ${W(e.name)}${r}`}],s).catch(()=>[]))[0]?.rows[0]?.[0]??null;return Ze(i)?
+Number(i):null}var ge=y(new Map),pr=(e,t)=>JSON.stringify([e.name,...t.key.map(n=>`${typeof n} ${ee(n)}`)]),pt=(e,t)=>ge.value.get(pr(e,t)),Sn=e=>[...ge.value.values()].filter(
+t=>t.table.name===e.name);function ms(e){let t=new Map(ge.value),n=pr(e.table,e.row);e.isDeleted||e.changes.size>0?t.set(n,e):t.delete(n),ge.value=t}var hs=e=>e instanceof
+ke?e.text:Xe(e);function mr(e,t,n,r){let s=pt(e,t),a=new Map(s?.changes);hs(r)===Xe(t.cells[n]??null)?a.delete(n):a.set(n,r),ms({table:e,row:t,changes:a,isDeleted:!1})}
+function gs(e,t){ms({table:e,row:t,changes:new Map,isDeleted:!pt(e,t)?.isDeleted})}function hr(e){let t=new Map(ge.value);for(let n of e)t.delete(pr(n.table,n.row));
+ge.value=t}function gr(e,t,n){let r=pt(e,t)?.changes;if(!r?.has(n))return t.cells[n]??null;let s=r.get(n)??null;return s instanceof ke?Number(s.text):s}function vs({
+table:e,row:t,changes:n,isDeleted:r},s=Ht){let a=[],i=g=>W(e.columns[g]?.name??""),l=[...n].map(([g,v])=>`${i(g)} = ${s(v,a)}`),u=dt(e),f=u.map((g,v)=>`${g} = ${s(
 t.key[v]??null,a)}`),m=(r||!e.columns.some(g=>g.key>0)||u.some(g=>/^(_?rowid_?|oid)$/.test(g))?e.columns.map((g,v)=>v):[...n.keys()]).filter(g=>!u.includes(i(g))).
 map(g=>`${i(g)} IS ${s(t.cells[g]??null,a)}`),d=[...f,...m].join(" AND ");return{sql:r?`DELETE FROM ${W(e.name)} WHERE ${d}`:`UPDATE ${W(e.name)} SET ${l.join("\
-, ")} WHERE ${d}`,values:a}}var hr=e=>ps(e,ds).sql,xn={text:"",key:""};async function ms(e){let t=e.map(i=>ps(i)),n=e.map(hr).join(";");xn.text!==n&&(xn={text:n,
-key:Pe()});let r=await fe("/db/execute",t,()=>!0,{headers:{"idempotency-key":xn.key}});if(r.code==="outcome_unknown")throw new Error("The outcome of this write \
+, ")} WHERE ${d}`,values:a}}var vr=e=>vs(e,hs).sql,xn={text:"",key:""};async function bs(e){let t=e.map(i=>vs(i)),n=e.map(vr).join(";");xn.text!==n&&(xn={text:n,
+key:Pe()});let r=await pe("/db/execute",t,()=>!0,{headers:{"idempotency-key":xn.key}});if(r.code==="outcome_unknown")throw new Error("The outcome of this write \
 is unknown. It is safe to save again: the changes will not be applied twice.");let s=r.error??r.results.find(i=>i.error)?.error;if(xn={text:"",key:""},s)throw new Error(
 `${s}
-No changes were saved.`);let a=e.filter((i,l)=>!r.results[l]?.rows_affected);return pr(e),{index:r.index,savedCount:e.length-a.length,conflicts:a}}addEventListener(
-"beforeunload",e=>{ge.value.size>0&&e.preventDefault()});var ye=(e,t="")=>`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`,hs=2,En=104,Oi=[8,175];function gs({slot:e,isAbove:t,related:n,isCentered:r}){
-let s=r?92:Oi[e]??0,a=s+En/2+.5,i=r?a:e===0?116.5:171.5,[l,u,f]=t?[30,51,70]:[141,117,100],c=e===1&&!r,p=m=>m.length>14?`${m.slice(0,13)}\u2026`:m;return o("a",
+No changes were saved.`);let a=e.filter((i,l)=>!r.results[l]?.rows_affected);return hr(e),{index:r.index,savedCount:e.length-a.length,conflicts:a}}addEventListener(
+"beforeunload",e=>{ge.value.size>0&&e.preventDefault()});var ye=(e,t="")=>`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`,_s=2,En=104,Fi=[8,175];function ys({slot:e,isAbove:t,related:n,isCentered:r}){
+let s=r?92:Fi[e]??0,a=s+En/2+.5,i=r?a:e===0?116.5:171.5,[l,u,f]=t?[30,51,70]:[141,117,100],c=e===1&&!r,p=m=>m.length>14?`${m.slice(0,13)}\u2026`:m;return o("a",
 {href:ye(n.table),children:[o("path",{d:`M${a} ${l}V${u}H${i}V${f}`}),o("circle",{cx:t?a:i,cy:t?30.5:100.5,r:"3"}),o("rect",{x:s+.5,y:t?.5:141.5,width:En,height:"\
 26",rx:"3"}),o("text",{x:s+En/2,y:t?18:159,"text-anchor":"middle",children:p(n.table)}),o("text",{class:"on",x:c?a-4:a+4,y:t?46:134,"text-anchor":c?"end":"start",
-children:p(n.on)})]})}function Ii({table:e}){let t=e.foreignKeys.map(i=>({table:i.table,on:i.from.join(", ")})),n=i=>i.table.toLowerCase()===e.name.toLowerCase(),
+children:p(n.on)})]})}function ji({table:e}){let t=e.foreignKeys.map(i=>({table:i.table,on:i.from.join(", ")})),n=i=>i.table.toLowerCase()===e.name.toLowerCase(),
 r=(O.value?.tables??[]).flatMap(i=>i===e?[]:i.foreignKeys.filter(n).map(l=>({table:i.name,on:l.from.join(", ")})));if(t.length+r.length===0)return o("p",{class:"\
-soft first",children:"None."});if(t.length>hs||r.length>hs)return o("ul",{class:"columns two",children:[t.map(i=>o("li",{children:[o("b",{children:i.on}),o("spa\
+soft first",children:"None."});if(t.length>_s||r.length>_s)return o("ul",{class:"columns two",children:[t.map(i=>o("li",{children:[o("b",{children:i.on}),o("spa\
 n",{children:["\u2192 ",o("a",{href:ye(i.table),children:i.table})]})]})),r.map(i=>o("li",{children:[o("b",{children:o("a",{href:ye(i.table),children:i.table})}),
 o("span",{children:[i.on," \u2192 this table"]})]}))]});let[s,a]=[t.length?0:62,(r.length?168:98)-(t.length?0:62)];return o("svg",{class:"relations",viewBox:`0 ${s}\
- 288 ${a}`,role:"group","aria-label":`Tables related to ${e.name}`,children:[t.map((i,l)=>o(gs,{slot:l,isAbove:!0,related:i,isCentered:t.length===1})),r.map((i,l)=>o(
-gs,{slot:l,isAbove:!1,related:i,isCentered:r.length===1})),o("g",{class:"here",children:[o("rect",{x:"92.5",y:"70.5",width:En,height:"26",rx:"3"}),o("text",{x:"\
-144",y:"88","text-anchor":"middle",children:e.name.length>14?`${e.name.slice(0,13)}\u2026`:e.name})]})]})}function vs({table:e}){let[t,n]=b(!1),r=a=>{let i=e.columns.
+ 288 ${a}`,role:"group","aria-label":`Tables related to ${e.name}`,children:[t.map((i,l)=>o(ys,{slot:l,isAbove:!0,related:i,isCentered:t.length===1})),r.map((i,l)=>o(
+ys,{slot:l,isAbove:!1,related:i,isCentered:r.length===1})),o("g",{class:"here",children:[o("rect",{x:"92.5",y:"70.5",width:En,height:"26",rx:"3"}),o("text",{x:"\
+144",y:"88","text-anchor":"middle",children:e.name.length>14?`${e.name.slice(0,13)}\u2026`:e.name})]})]})}function ws({table:e}){let[t,n]=_(!1),r=a=>{let i=e.columns.
 find(c=>c.name===a),l=e.foreignKeys.find(c=>c.from.includes(a)),u=e.indexes.some(c=>c.unique&&!c.isExplicit&&c.columns.length===1&&c.columns[0]===a&&!i?.key);return[
 ...[i?.key&&"primary key",i?.notNull&&!i.key&&"not null",u&&"unique",i?.generated&&"generated",i?.default&&`default ${i.default}`].filter(Boolean),l&&`\u2192 ${l.
 table}`].filter(Boolean).join(", ")},s=e.indexes.filter(a=>a.isExplicit);return o("aside",{class:"structure","aria-label":`Structure of ${e.name}`,tabIndex:0,children:[
-o("h2",{children:"Foreign keys"}),o(Ii,{table:e}),o("h2",{children:"Columns"}),o("ul",{class:"columns",children:e.columns.map(a=>o("li",{children:[o("b",{title:a.
+o("h2",{children:"Foreign keys"}),o(ji,{table:e}),o("h2",{children:"Columns"}),o("ul",{class:"columns",children:e.columns.map(a=>o("li",{children:[o("b",{title:a.
 name,children:a.name}),o("span",{children:a.type}),o("span",{title:r(a.name),children:r(a.name)})]}))}),s.length>0&&o("h2",{children:"Indexes"}),o("ul",{class:"\
 columns two",children:s.map(a=>o("li",{children:[o("b",{title:a.name,children:a.name}),o("span",{children:[a.columns.join(", "),a.unique&&", unique"]})]}))}),e.
 triggers.length>0&&o("h2",{children:"Triggers"}),o("ul",{class:"columns two",children:e.triggers.map(a=>o("li",{children:[o("b",{title:a.name,children:a.name}),
 o("span",{title:a.sql,children:/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i.exec(a.sql)?.[0].toLowerCase()??""})]}))}),o("p",{children:o(
 "button",{class:"link","aria-expanded":t,onClick:()=>n(!t),children:["CREATE ",e.type==="view"?"VIEW":"TABLE"]})}),t&&o(S,{children:[o("pre",{class:"create",children:e.
-sql}),o("button",{class:"plain",onClick:()=>Y(e.sql),children:"Copy"})]})]})}var Ui=e=>e.default!==null?e.default:e.key&&e.type==="integer"?"auto":e.notNull?"":"NULL";function bs({table:e,close:t}){let[n,r]=b({}),[s,a]=b(""),i=U(Pe()),l=e.
-columns.filter(f=>!f.generated),u=async()=>{let f=l.filter(d=>n[d.name]),c=[],p=f.map(d=>{let h=n[d.name]??"";return Ht(/char|clob|text/.test(d.type)?h:lt(h),c)}),
-m=f.length?`(${f.map(d=>W(d.name)).join(", ")}) VALUES (${p.join(", ")})`:"DEFAULT VALUES";try{let d=await fe("/db/execute",[{sql:`INSERT INTO ${W(e.name)} ${m}`,
+sql}),o("button",{class:"plain",onClick:()=>Y(e.sql),children:"Copy"})]})]})}var Vi=e=>e.default!==null?e.default:e.key&&e.type==="integer"?"auto":e.notNull?"":"NULL";function xs({table:e,close:t}){let[n,r]=_({}),[s,a]=_(""),i=U(Pe()),l=e.
+columns.filter(f=>!f.generated),u=async()=>{let f=l.filter(d=>n[d.name]),c=[],p=f.map(d=>{let h=n[d.name]??"";return Ht(/char|clob|text/.test(d.type)?h:ut(h),c)}),
+m=f.length?`(${f.map(d=>W(d.name)).join(", ")}) VALUES (${p.join(", ")})`:"DEFAULT VALUES";try{let d=await pe("/db/execute",[{sql:`INSERT INTO ${W(e.name)} ${m}`,
 values:c}],()=>!0,{headers:{"idempotency-key":i.current}});d.code!=="outcome_unknown"&&(i.current=Pe());let h=d.error??d.results[0]?.error;if(h)throw new Error(
 h);J(`1 row inserted at log index ${T(d.index)}.`),t(!0)}catch(d){a(d.message)}};return o(Ae,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(!1),
 children:[o("h2",{children:["Insert a row into ",e.name]}),o("form",{onSubmit:f=>(f.preventDefault(),void u()),children:[o("div",{class:"fields",children:l.map(
-(f,c)=>o("label",{children:[o("code",{children:f.name}),o("span",{class:"faint",children:f.type}),o("input",{autofocus:c===0,value:n[f.name]??"",placeholder:Ui(
+(f,c)=>o("label",{children:[o("code",{children:f.name}),o("span",{class:"faint",children:f.type}),o("input",{autofocus:c===0,value:n[f.name]??"",placeholder:Vi(
 f),autocomplete:"off",spellcheck:!1,onInput:p=>{r({...n,[f.name]:p.currentTarget.value}),i.current=Pe()}})]}))}),s&&o("p",{class:"error",role:"alert",children:s}),
-o("button",{type:"button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),o("button",{class:"write",children:"Insert row"})]})]})}var Hi={rows:[],hasNewer:!1,hasOlder:!1},Bi=(e,t,n,r)=>{let s=e.columns[t]?.type??"";return/char|clob|text/.test(s)||s===""&&typeof r=="string"?n:lt(n)};function _s(e,t,n){
-let r=`DROP ${e.toUpperCase()} ${W(t)}`,s=ze([{sql:r}]);pe.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The table and ${n?`its ${Q(n,"row")}`:"all its row\
+o("button",{type:"button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),o("button",{class:"write",children:"Insert row"})]})]})}var Ki={rows:[],hasNewer:!1,hasOlder:!1},Wi=(e,t,n,r)=>{let s=e.columns[t]?.type??"";return/char|clob|text/.test(s)||s===""&&typeof r=="string"?n:ut(n)};function Ss(e,t,n){
+let r=`DROP ${e.toUpperCase()} ${W(t)}`,s=Je([{sql:r}]);se.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The table and ${n?`its ${Q(n,"row")}`:"all its row\
 s"} will be deleted on every node.`:"No rows are deleted.","You can get it back only by restoring a backup."],request:{method:"POST",path:"/db/execute",type:"ap\
 plication/json",body:s},confirmLabel:`Drop ${e}`,kind:"danger",requiredText:e==="table"?t:void 0,permission:"execute",run:async()=>{let a=await(await K("/db/exe\
 cute",{method:"POST",headers:{"content-type":"application/json"},body:s})).json(),i=a.error??a.results[0]?.error;if(i)throw new Error(i);J(`Dropped ${t}.`),e!==
-"index"&&(location.hash="data"),await oe()}}}function Fi({grid:e,editing:t,onDone:n}){let r=U(null),s=e.cellBox(t.row,t.column);if(ve(()=>r.current?.select(),[]),
+"index"&&(location.hash="data"),await oe()}}}function Gi({grid:e,editing:t,onDone:n}){let r=U(null),s=e.cellBox(t.row,t.column);if(ve(()=>r.current?.select(),[]),
 !s)return null;let a=i=>{i.stopPropagation(),i.key==="Escape"&&n(null),i.key==="Enter"&&!i.isComposing&&n(r.current?.value??"")};return o("input",{ref:r,class:"\
 cell-field mono","aria-label":"New value",style:{left:`${s.left}px`,top:`${s.top}px`,width:`${Math.max(120,s.width)}px`},defaultValue:t.text,spellcheck:!1,onKeyDown:a,
-onBlur:i=>n(i.currentTarget.value===t.text?null:i.currentTarget.value)})}function ji({table:e,onSaved:t}){let[n,r]=b({busy:!1,error:""}),s=Sn(e),a=Jt(async()=>{
-r({busy:!0,error:""});try{let c=await ms(Sn(e));r({busy:!1,error:""}),c.savedCount&&J(`${Q(c.savedCount,"row")} changed at log index ${T(c.index)}.`),t(c.conflicts)}catch(c){
-r({busy:!1,error:c.message})}},[e,t]);if(N(()=>{let c=p=>{(p.ctrlKey||p.metaKey)&&p.key==="Enter"&&Sn(e).length&&!document.querySelector("dialog[open]")&&a()};return addEventListener(
+onBlur:i=>n(i.currentTarget.value===t.text?null:i.currentTarget.value)})}function Qi({table:e,onSaved:t}){let[n,r]=_({busy:!1,error:""}),s=Sn(e),a=Jt(async()=>{
+r({busy:!0,error:""});try{let c=await bs(Sn(e));r({busy:!1,error:""}),c.savedCount&&J(`${Q(c.savedCount,"row")} changed at log index ${T(c.index)}.`),t(c.conflicts)}catch(c){
+r({busy:!1,error:c.message})}},[e,t]);if(P(()=>{let c=p=>{(p.ctrlKey||p.metaKey)&&p.key==="Enter"&&Sn(e).length&&!document.querySelector("dialog[open]")&&a()};return addEventListener(
 "keydown",c),()=>removeEventListener("keydown",c)},[a]),s.length===0)return null;let i=s.reduce((c,p)=>c+p.changes.size,0),l=s.filter(c=>c.isDeleted).length,u=[
-i>0&&`${Q(i,"cell")} changed`,l>0&&`${Q(l,"row")} deleted`].filter(Boolean).join(", "),f=Ge.value||A.value!==null;return o("section",{class:"pending","aria-labe\
-l":"Unsaved changes",children:[o("header",{children:[o("b",{children:[u," (unsaved)"]}),o("span",{class:"grow"}),o("button",{onClick:()=>pr(s),children:"Discard"}),
+i>0&&`${Q(i,"cell")} changed`,l>0&&`${Q(l,"row")} deleted`].filter(Boolean).join(", "),f=Ge.value||M.value!==null;return o("section",{class:"pending","aria-labe\
+l":"Unsaved changes",children:[o("header",{children:[o("b",{children:[u," (unsaved)"]}),o("span",{class:"grow"}),o("button",{onClick:()=>hr(s),children:"Discard"}),
 o("button",{class:"write",disabled:n.busy||f,onClick:a,children:[n.busy?"Saving\u2026":`Save ${Q(s.length,"row")}`," ",o("kbd",{children:"Ctrl \u21B5"})]})]}),o(
-"pre",{tabIndex:0,children:xo(s.map(c=>`${hr(c)};`).join(`
+"pre",{tabIndex:0,children:Eo(s.map(c=>`${vr(c)};`).join(`
 `)).map((c,p)=>p%2===0?c:c.startsWith("'")?o("i",{children:c}):o("b",{children:c}))}),n.error&&o("p",{class:"error",role:"alert",children:n.error}),o("p",{children:f?
 "Saving requires a reachable leader. Your changes are kept in this tab.":"If another client has changed a row, the console reports the conflict and does not ove\
-rwrite the row."})]})}function Vi({table:e,onInserted:t,filter:n}){let[r,s]=b(!1),a=he.value[e.name],i=q("execute"),l=e.type==="view"?"view":"table",u=[{name:"C\
-opy CREATE statement",run:()=>{Y(e.sql)}},...i?e.indexes.filter(c=>c.isExplicit).map(c=>({name:`Drop index ${c.name}\u2026`,red:!0,run:()=>_s("index",c.name,null)})):
-[],...i?[{name:`Drop ${l}\u2026`,red:!0,run:()=>_s(l,e.name,a)}]:[]],f=()=>yn(`SELECT ${e.columns.map(c=>W(c.name)).join(", ")}
+rwrite the row."})]})}function zi({table:e,onInserted:t,filter:n}){let[r,s]=_(!1),a=he.value[e.name],i=q("execute"),l=e.type==="view"?"view":"table",u=[{name:"C\
+opy CREATE statement",run:()=>{Y(e.sql)}},...i?e.indexes.filter(c=>c.isExplicit).map(c=>({name:`Drop index ${c.name}\u2026`,red:!0,run:()=>Ss("index",c.name,null)})):
+[],...i?[{name:`Drop ${l}\u2026`,red:!0,run:()=>Ss(l,e.name,a)}]:[]],f=()=>yn(`SELECT ${e.columns.map(c=>W(c.name)).join(", ")}
 FROM ${W(e.name)}${n?`
 WHERE ${n}`:""}
 LIMIT 100;`);return o("header",{children:[o("h1",{children:e.name}),o("select",{class:"narrow","aria-label":"Table",value:e.name,onChange:c=>location.hash=ye(c.
 currentTarget.value),children:O.value?.tables.map(c=>o("option",{children:c.name}))}),o("span",{class:"soft",children:typeof a=="number"?Q(a,"row"):e.type==="ta\
 ble"?"":`${e.type}, read-only`}),o("span",{class:"grow"}),i&&e.type==="table"&&o("button",{class:"plain",onClick:()=>s(!0),children:"Insert row"}),o("button",{class:"\
-plain",onClick:f,children:"Query\u2026"}),o(Te,{label:`Actions for ${e.name}`,class:"icon",actions:()=>u,children:o(fn,{})}),r&&o(bs,{table:e,close:c=>{s(!1),c&&
-t()}})]})}function ys({table:e,filter:t}){let[n,r]=b(null),[s,a]=b(null),[i,l]=b(1),[u,f]=b(""),[c,p]=b(null),[m,d]=b(null),[h,g]=b(0),v=U(null),_=q("execute")&&
-ct(e).length>0,E=Jt(async w=>{let x=Ge.value?"none":"weak";try{r(await us(e,t,w,x)),f("")}catch(j){f(j.message)}},[e,t]);N(()=>{E(s)},[s,E]),N(()=>{t&&dt(e,t,"1\
-s").then(d)},[e,t]);let M=Jt((w=[])=>{let x=w.map(j=>j.row.key.map(ee).join(", "));x.length&&J(`Row ${x.join("; ")} was changed by another client and was not ov\
-erwritten.`),E(s),dt(e,"","200ms").then(j=>he.value={...he.value,[e.name]:j})},[E,s,e]),R=w=>{let x=w==="older"?n?.rows.at(-1):n?.rows[0];x&&(l(Math.max(1,w==="\
-older"?i+(n?.rows.length??0):i-Ut)),a({key:x.key,direction:w}))},{rows:D}=n??Hi,k=t?m:he.value[e.name],B=ct(e),te={columns:e.columns.map(w=>w.name),numbered:!1,
-label:`Rows of ${e.name}`,value:(w,x)=>{let j=D[w];return j?mr(e,j,x):null},mark:(w,x)=>{let j=D[w]&&ft(e,D[w]);return j?x<0?`changed ${j.isDeleted?"removed":""}`:
-j.changes.has(x)?"edited":"":""},link:(w,x)=>{let j=e.columns[x]?.name??"",Cn=e.foreignKeys.find(_r=>_r.from.length===1&&_r.from[0]===j);return Cn&&ye(Cn.table,
-`${Cn.to[0]??"rowid"} = ${Ye(D[w]?.cells[x]??null)}`)},selected:g,open:(w,x)=>{!(!_||e.columns[x]?.generated||D[w]?.cells[x]instanceof Uint8Array)&&D[w]&&p({row:w,
-column:x,text:ee(mr(e,D[w],x))})},clear:(w,x)=>_&&D[w]&&fr(e,D[w],x,null)},Bt=w=>{let x=c&&D[c.row];x&&w!==null&&fr(e,x,c.column,Bi(e,c.column,w,x.cells[c.column]??
-null)),p(null),v.current?.element.focus()},ne=D[h],we=i+D.length-1;return o("div",{class:"table",children:[o(Vi,{table:e,filter:t,onInserted:M}),o("form",{class:"\
+plain",onClick:f,children:"Query\u2026"}),o(Te,{label:`Actions for ${e.name}`,class:"icon",actions:()=>u,children:o(fn,{})}),r&&o(xs,{table:e,close:c=>{s(!1),c&&
+t()}})]})}function Es({table:e,filter:t}){let[n,r]=_(null),[s,a]=_(null),[i,l]=_(1),[u,f]=_(""),[c,p]=_(null),[m,d]=_(null),[h,g]=_(0),v=U(null),b=q("execute")&&
+dt(e).length>0,E=Jt(async w=>{let x=Ge.value?"none":"weak";try{r(await ps(e,t,w,x)),f("")}catch(j){f(j.message)}},[e,t]);P(()=>{E(s)},[s,E]),P(()=>{t&&ft(e,t,"1\
+s").then(d)},[e,t]);let N=Jt((w=[])=>{let x=w.map(j=>j.row.key.map(ee).join(", "));x.length&&J(`Row ${x.join("; ")} was changed by another client and was not ov\
+erwritten.`),E(s),ft(e,"","200ms").then(j=>he.value={...he.value,[e.name]:j})},[E,s,e]),R=w=>{let x=w==="older"?n?.rows.at(-1):n?.rows[0];x&&(l(Math.max(1,w==="\
+older"?i+(n?.rows.length??0):i-Ut)),a({key:x.key,direction:w}))},{rows:D}=n??Ki,k=t?m:he.value[e.name],B=dt(e),te={columns:e.columns.map(w=>w.name),numbered:!1,
+label:`Rows of ${e.name}`,value:(w,x)=>{let j=D[w];return j?gr(e,j,x):null},mark:(w,x)=>{let j=D[w]&&pt(e,D[w]);return j?x<0?`changed ${j.isDeleted?"removed":""}`:
+j.changes.has(x)?"edited":"":""},link:(w,x)=>{let j=e.columns[x]?.name??"",Cn=e.foreignKeys.find(wr=>wr.from.length===1&&wr.from[0]===j);return Cn&&ye(Cn.table,
+`${Cn.to[0]??"rowid"} = ${Xe(D[w]?.cells[x]??null)}`)},selected:g,open:(w,x)=>{!(!b||e.columns[x]?.generated||D[w]?.cells[x]instanceof Uint8Array)&&D[w]&&p({row:w,
+column:x,text:ee(gr(e,D[w],x))})},clear:(w,x)=>b&&D[w]&&mr(e,D[w],x,null)},Bt=w=>{let x=c&&D[c.row];x&&w!==null&&mr(e,x,c.column,Wi(e,c.column,w,x.cells[c.column]??
+null)),p(null),v.current?.element.focus()},ne=D[h],we=i+D.length-1;return o("div",{class:"table",children:[o(zi,{table:e,filter:t,onInserted:N}),o("form",{class:"\
 where",onSubmit:w=>(w.preventDefault(),location.hash=ye(e.name,new FormData(w.currentTarget).get("filter"))),children:[o("code",{children:"WHERE"}),o("input",{class:"\
 mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??e.columns[0]?.name} = \u2026`,"aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),
 u&&o("p",{class:"error",role:"alert",children:u}),n&&D.length===0&&!u?o("p",{class:"result-body empty",children:t?"No matching rows.":"No rows yet."}):n?o(hn,{source:n,
-rows:D.length,version:ge.value,options:te,grid:w=>v.current=w}):o("p",{class:"result-body empty soft delayed",children:u?"":"Loading\u2026"}),c&&v.current&&o(Fi,
+rows:D.length,version:ge.value,options:te,grid:w=>v.current=w}):o("p",{class:"result-body empty soft delayed",children:u?"":"Loading\u2026"}),c&&v.current&&o(Gi,
 {grid:v.current,editing:c,onDone:Bt}),o("div",{class:"foot",children:[o("span",{role:"status",children:D.length>0&&`${T(i)}\u2013${T(we)}${typeof k=="number"?` \
-of ${T(k)}`:""}${B.length?`, sorted by ${B.join(", ")} descending`:""}`}),o("span",{class:"grow"}),_&&ne&&o("button",{onClick:()=>fs(e,ne),children:[ft(e,ne)?.isDeleted?
+of ${T(k)}`:""}${B.length?`, sorted by ${B.join(", ")} descending`:""}`}),o("span",{class:"grow"}),b&&ne&&o("button",{onClick:()=>gs(e,ne),children:[pt(e,ne)?.isDeleted?
 "Keep":"Delete"," row ",ne.key.map(ee).join(", ").slice(0,40)]}),o("button",{disabled:!n?.hasNewer,onClick:()=>R("newer"),children:"\u2039 Newer"}),o("button",{
-disabled:!n?.hasOlder,onClick:()=>R("older"),children:"Older \u203A"})]}),o(ji,{table:e,onSaved:M})]})}var Ki="200ms";async function Wi({tables:e}){for(let t of e){if(O.value?.tables!==e||document.hidden||A.value)return;t.type==="table"&&(he.value={...he.value,[t.
-name]:await dt(t,"",Ki)})}}function Gi({table:e}){let t=he.value[e.name];if(t===void 0)return null;if(t!==null)return o("span",{children:T(t)});let n=async()=>{
-he.value={...he.value,[e.name]:await dt(e)}};return o("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Qi({tables:e,
-selected:t}){let[n,r]=b(""),s=e.filter(u=>u.name.toLowerCase().includes(n.toLowerCase())),a=new Set([...ge.value.values()].map(u=>u.table.name)),i=u=>o("li",{children:[
-o("a",{href:ye(u.name),"aria-current":u===t?"true":void 0,class:a.has(u.name)?"edited":"",title:u.name,children:u.name}),o(Gi,{table:u})]}),l=s.filter(u=>u.type===
+disabled:!n?.hasOlder,onClick:()=>R("older"),children:"Older \u203A"})]}),o(Qi,{table:e,onSaved:N})]})}var Ji="200ms";async function Yi({tables:e}){for(let t of e){if(O.value?.tables!==e||document.hidden||M.value)return;t.type==="table"&&(he.value={...he.value,[t.
+name]:await ft(t,"",Ji)})}}function Xi({table:e}){let t=he.value[e.name];if(t===void 0)return null;if(t!==null)return o("span",{children:T(t)});let n=async()=>{
+he.value={...he.value,[e.name]:await ft(e)}};return o("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Zi({tables:e,
+selected:t}){let[n,r]=_(""),s=e.filter(u=>u.name.toLowerCase().includes(n.toLowerCase())),a=new Set([...ge.value.values()].map(u=>u.table.name)),i=u=>o("li",{children:[
+o("a",{href:ye(u.name),"aria-current":u===t?"true":void 0,class:a.has(u.name)?"edited":"",title:u.name,children:u.name}),o(Xi,{table:u})]}),l=s.filter(u=>u.type===
 "view");return o("nav",{class:"list","aria-label":"Tables",children:[o("input",{type:"search","data-search":!0,placeholder:"Find a table","aria-label":"Find a t\
 able",value:n,onInput:u=>r(u.currentTarget.value),onKeyDown:u=>u.key==="Enter"&&s[0]&&(location.hash=ye(s[0].name))}),o("ul",{children:s.filter(u=>u.type!=="vie\
-w").map(i)}),l.length>0&&o("h2",{children:"Views"}),o("ul",{children:l.map(i)})]})}var zi=`CREATE TABLE pet (
+w").map(i)}),l.length>0&&o("h2",{children:"Views"}),o("ul",{children:l.map(i)})]})}var el=`CREATE TABLE pet (
   id INTEGER PRIMARY KEY,
   name TEXT NOT NULL,
   weight REAL
-);`;function ws({rest:e}){N(()=>{oe().then(()=>O.value&&Wi(O.value))},[]);let[t="",n=""]=e,r=O.value;if(!r)return o("section",{class:"page empty soft delayed",children:un.
+);`;function ks({rest:e}){P(()=>{oe().then(()=>O.value&&Yi(O.value))},[]);let[t="",n=""]=e,r=O.value;if(!r)return o("section",{class:"page empty soft delayed",children:un.
 value||"Loading\u2026"});if(r.tables.length===0)return o("section",{class:"page empty",children:["No tables yet. ",q("execute")&&o("button",{class:"link",onClick:()=>yn(
-zi),children:"Create one"})]});let s=r.tables.find(a=>a.name===t)??(t?void 0:r.tables[0]);return o("section",{class:"page data",children:[o(Qi,{tables:r.tables,
-selected:s}),s?o(ys,{table:s,filter:n},`${s.name}/${n}`):o("p",{class:"empty",children:["Table ",t," does not exist."]}),s&&o(vs,{table:s},s.name)]})}var se=y("");function gr(){let e=document.documentElement,t=e.dataset.theme==="dark"?"light":"dark";e.dataset.theme=t,localStorage.setItem("theme",t)}var kn=(e,t)=>({
-name:e,kind:"page",keys:`G ${t}`,go:()=>location.hash=e.toLowerCase()});function Ji(){let e=O.value?.tables??[],t=H.value.filter(n=>n.id!==$.value&&n.api_addr);
+el),children:"Create one"})]});let s=r.tables.find(a=>a.name===t)??(t?void 0:r.tables[0]);return o("section",{class:"page data",children:[o(Zi,{tables:r.tables,
+selected:s}),s?o(Es,{table:s,filter:n},`${s.name}/${n}`):o("p",{class:"empty",children:["Table ",t," does not exist."]}),s&&o(ws,{table:s},s.name)]})}var ie=y("");function br(){let e=document.documentElement,t=e.dataset.theme==="dark"?"light":"dark";e.dataset.theme=t,localStorage.setItem("theme",t)}var kn=(e,t)=>({
+name:e,kind:"page",keys:`G ${t}`,go:()=>location.hash=e.toLowerCase()});function tl(){let e=O.value?.tables??[],t=H.value.filter(n=>n.id!==$.value&&n.api_addr);
 return[kn("Cluster","C"),kn("Query","Q"),kn("Data","D"),kn("Backup","B"),...e.map(({name:n,type:r})=>({name:n,kind:r,go:()=>location.hash=`data/${encodeURIComponent(
 n)}`})),...t.map(n=>({name:n.id,kind:"node",go:()=>location.assign($e(n))})),...q("snapshot")?[{name:"Check consistency\u2026",kind:"action",go:cn},{name:"Take \
-snapshot\u2026",kind:"action",go:dn}]:[],{name:"Toggle theme",kind:"action",go:gr},{name:"Keyboard shortcuts",kind:"action",keys:"?",go:()=>se.value="shortcuts"}]}
-function xs(){return se.value==="palette"?o(Yi,{}):null}function Yi(){let[e,t]=b(""),[n,r]=b(0),s=Ji().filter(({name:l})=>l.toLowerCase().includes(e.toLowerCase())).
-slice(0,9),a=l=>{se.value="",l?.go()},i=l=>{let u={ArrowDown:1,ArrowUp:-1}[l.key];u&&(l.preventDefault(),r((n+u+s.length)%Math.max(1,s.length))),l.key==="Enter"&&
-a(s[n])};return o(Ae,{label:"Go to",class:"finder",onClose:()=>se.value="",children:[o("input",{class:"find-field",placeholder:"Search pages, tables, nodes and \
+snapshot\u2026",kind:"action",go:dn}]:[],{name:"Toggle theme",kind:"action",go:br},{name:"Keyboard shortcuts",kind:"action",keys:"?",go:()=>ie.value="shortcuts"}]}
+function Cs(){return ie.value==="palette"?o(nl,{}):null}function nl(){let[e,t]=_(""),[n,r]=_(0),s=tl().filter(({name:l})=>l.toLowerCase().includes(e.toLowerCase())).
+slice(0,9),a=l=>{ie.value="",l?.go()},i=l=>{let u={ArrowDown:1,ArrowUp:-1}[l.key];u&&(l.preventDefault(),r((n+u+s.length)%Math.max(1,s.length))),l.key==="Enter"&&
+a(s[n])};return o(Ae,{label:"Go to",class:"finder",onClose:()=>ie.value="",children:[o("input",{class:"find-field",placeholder:"Search pages, tables, nodes and \
 actions","aria-label":"Go to",role:"combobox","aria-expanded":"true","aria-controls":"found","aria-activedescendant":s[n]?`found-${n}`:void 0,autofocus:!0,value:e,
 onInput:l=>{t(l.currentTarget.value),r(0)},onKeyDown:i}),o("ul",{class:"found",id:"found",role:"listbox","aria-label":"Matches",children:s.map((l,u)=>o("li",{id:`\
-found-${u}`,role:"option","aria-selected":u===n,onClick:()=>a(l),children:[l.name,o("span",{children:l.kind}),l.keys&&o("kbd",{children:l.keys})]}))})]})}var Xi=[
+found-${u}`,role:"option","aria-selected":u===n,onClick:()=>a(l),children:[l.name,o("span",{children:l.kind}),l.keys&&o("kbd",{children:l.keys})]}))})]})}var rl=[
 ["G then C, Q, D, B","Cluster, Query, Data, Backup"],["Ctrl K","go to a page, table, node or action"],["/","focus the search or filter field"],["Ctrl \u21B5","r\
 un the statement, or save edits"],["Ctrl \u21E7 \u21B5","run all statements"],["\u2191 in an empty editor","recall previous queries"],["arrows, Home, End","move\
  in a table"],["\u21B5","edit a cell, or show its full value"],["Del","set a cell to NULL"],["Ctrl C","copy a cell"],["Esc","close a dialog, or leave the table"]];
-function Ss(){return se.value!=="shortcuts"?null:o(Ae,{label:"Keyboard shortcuts",onClose:()=>se.value="",children:[o("h2",{children:"Keyboard shortcuts"}),o("p",
-{class:"soft",children:"Ctrl is \u2318 on a Mac."}),o("dl",{class:"keys",children:Xi.map(([e,t])=>o("div",{children:[o("dt",{children:o("kbd",{children:e})}),o(
-"dd",{children:t})]}))}),o("form",{onSubmit:e=>(e.preventDefault(),se.value=""),children:o("button",{class:"plain",autofocus:!0,children:"Close"})})]})}var Zi={c:"cluster",q:"query",d:"data",b:"backup"},el=e=>{let t=e.composedPath()[0];return t instanceof HTMLElement&&(t.matches("input, textarea, select")||t.isContentEditable)};
-function Es(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),se.value=se.value==="palette"?"":
-"palette";return}if(el(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=Zi[t.key];if(e==="g"&&n)location.hash=n;else if(t.
-key==="?")se.value="shortcuts";else if(t.key==="/"){let r=document.querySelector("main [data-search]");r&&t.preventDefault(),r?.focus()}e=t.key})}var vr={cluster:Uo,query:ls,data:ws,backup:Ro},ks=y(location.hash.slice(1));addEventListener("hashchange",()=>ks.value=location.hash.slice(1));function tl(){let[
-e="",...t]=ks.value.split("/");return{name:e in vr?e:"cluster",rest:t.map(decodeURIComponent)}}function nl(){let e=A.value?"unreachable":L.value&&!X.value?"no l\
-eader":"",t=H.value.find(s=>s.id===$.value)?.voter===!1,n=e||(de.value?"leader":t?"read replica":"follower"),r=()=>[...H.value.filter(s=>s.id!==$.value&&s.api_addr).
+function Ts(){return ie.value!=="shortcuts"?null:o(Ae,{label:"Keyboard shortcuts",onClose:()=>ie.value="",children:[o("h2",{children:"Keyboard shortcuts"}),o("p",
+{class:"soft",children:"Ctrl is \u2318 on a Mac."}),o("dl",{class:"keys",children:rl.map(([e,t])=>o("div",{children:[o("dt",{children:o("kbd",{children:e})}),o(
+"dd",{children:t})]}))}),o("form",{onSubmit:e=>(e.preventDefault(),ie.value=""),children:o("button",{class:"plain",autofocus:!0,children:"Close"})})]})}var ol={c:"cluster",q:"query",d:"data",b:"backup"},sl=e=>{let t=e.composedPath()[0];return t instanceof HTMLElement&&(t.matches("input, textarea, select")||t.isContentEditable)};
+function $s(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),ie.value=ie.value==="palette"?"":
+"palette";return}if(sl(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=ol[t.key];if(e==="g"&&n)location.hash=n;else if(t.
+key==="?")ie.value="shortcuts";else if(t.key==="/"){let r=document.querySelector("main [data-search]");r&&t.preventDefault(),r?.focus()}e=t.key})}var _r={cluster:Bo,query:fs,data:ks,backup:Mo},Rs=y(location.hash.slice(1));addEventListener("hashchange",()=>Rs.value=location.hash.slice(1));function al(){let[
+e="",...t]=Rs.value.split("/");return{name:e in _r?e:"cluster",rest:t.map(decodeURIComponent)}}function il(){let e=M.value?"unreachable":L.value&&!X.value?"no l\
+eader":"",t=H.value.find(s=>s.id===$.value)?.voter===!1,n=e||(fe.value?"leader":t?"read replica":"follower"),r=()=>[...H.value.filter(s=>s.id!==$.value&&s.api_addr).
 map(s=>({name:`Open ${s.id}'s console`,href:$e(s,location.hash)})),{name:`Version ${L.value?.build.version.replace(/^v/,"")}`,href:"/licenses"},...Ee.value.user?
 [{name:`Signed in as ${Ee.value.user}`,run:()=>{}}]:[]];return $.value?o(Te,{label:`This console is served by ${$.value}, ${n}. Open another node's console`,class:`\
-here ${e?"bad":de.value?"is-leader":""}`,actions:r,children:[o("b",{children:$.value})," ",o("i",{children:n})]}):null}function rl({name:e}){return o("header",{
+here ${e?"bad":fe.value?"is-leader":""}`,actions:r,children:[o("b",{children:$.value})," ",o("i",{children:n})]}):null}function ll({name:e}){return o("header",{
 class:"top",children:[o("a",{class:"brand",href:"#cluster","aria-label":"Quorlite home",children:[o("svg",{viewBox:"0 0 18 18","aria-hidden":"true",children:[o(
 "path",{class:"lead",d:"M3 4.5h11"}),o("path",{d:"M6 9h8M1 13.5h13"}),o("path",{d:"M15.5 1v16"})]}),o("span",{children:"Quorlite"})]}),o("nav",{class:"pages","a\
-ria-label":"Pages",children:Object.keys(vr).map(t=>o("a",{href:`#${t}`,"aria-current":t===e?"page":void 0,children:t.replace(/^./,n=>n.toUpperCase())}))}),o(nl,
-{}),o("button",{class:"find",onClick:()=>se.value="palette",children:["Go to\u2026 ",o("kbd",{children:"Ctrl K"})]}),o("button",{class:"icon","aria-label":"Togg\
-le theme",onClick:gr,children:o("svg",{viewBox:"0 0 16 16","aria-hidden":"true",children:[o("circle",{cx:"8",cy:"8",r:"6.2"}),o("path",{class:"fill",d:"M8 1.8a6\
-.2 6.2 0 0 1 0 12.4z"})]})})]})}function ol({name:e}){let t=pn();return e==="cluster"||t.level!=="critical"?null:o("p",{class:"banner",role:"status",children:[o(
-"b",{children:t.title})," ",t.text,t.showOtherConsoles&&o(er,{})]})}function sl(){let{name:e,rest:t}=tl(),n=vr[e];return o(S,{children:[o("a",{class:"skip",href:"\
-#main",onClick:r=>(r.preventDefault(),document.querySelector("main")?.focus()),children:"Skip to content"}),o(rl,{name:e}),o(ol,{name:e}),o("main",{id:"main",tabIndex:-1,
-children:o(n,{rest:t})}),o("p",{class:"toast",role:"status",hidden:!Tt.value,children:Tt.value}),o(yo,{}),o(xs,{}),o(Ss,{}),o(qo,{})]})}Se(()=>{let e=pn(),t=e.level?
-e.title.replace(/[:.].*/,""):X.value?`${X.value} is the leader`:"";document.title=t?`${t} \xB7 Quorlite`:"Quorlite"});Es();co();var br=document.createElement("d\
-iv");br.id="app";document.body.append(br);Nr(o(sl,{}),br);
+ria-label":"Pages",children:Object.keys(_r).map(t=>o("a",{href:`#${t}`,"aria-current":t===e?"page":void 0,children:t.replace(/^./,n=>n.toUpperCase())}))}),o(il,
+{}),o("button",{class:"find",onClick:()=>ie.value="palette",children:["Go to\u2026 ",o("kbd",{children:"Ctrl K"})]}),o("button",{class:"icon","aria-label":"Togg\
+le theme",onClick:br,children:o("svg",{viewBox:"0 0 16 16","aria-hidden":"true",children:[o("circle",{cx:"8",cy:"8",r:"6.2"}),o("path",{class:"fill",d:"M8 1.8a6\
+.2 6.2 0 0 1 0 12.4z"})]})})]})}function ul({name:e}){let t=pn();return e==="cluster"||t.level!=="critical"?null:o("p",{class:"banner",role:"status",children:[o(
+"b",{children:t.title})," ",t.text,t.showOtherConsoles&&o(er,{})]})}function cl(){let{name:e,rest:t}=al(),n=_r[e];return o(S,{children:[o("a",{class:"skip",href:"\
+#main",onClick:r=>(r.preventDefault(),document.querySelector("main")?.focus()),children:"Skip to content"}),o(ll,{name:e}),o(ul,{name:e}),o("main",{id:"main",tabIndex:-1,
+children:o(n,{rest:t})}),o("p",{class:"toast",role:"status",hidden:!Tt.value,children:Tt.value}),o(xo,{}),o(Cs,{}),o(Ts,{}),o(Oo,{})]})}Se(()=>{let e=pn(),t=e.level?
+e.title.replace(/[:.].*/,""):X.value?`${X.value} is the leader`:"";document.title=t?`${t} \xB7 Quorlite`:"Quorlite"});$s();po();var yr=document.createElement("d\
+iv");yr.id="app";document.body.append(yr);Ar(o(cl,{}),yr);
