@@ -18,7 +18,8 @@
 //!  generations, wal, disk        database files, fsync, disk failures
 //! ```
 //!
-//! A module imports only modules that are below it in this list. This crate does not depend on consensus, networking or JSON.
+//! A module imports only modules that are on the same line or below it. This crate does not depend on consensus,
+//! networking or JSON.
 //!
 //! Invariants:
 //!

@@ -9,7 +9,7 @@
 //! | `sqlite_quorlite_keys` | hashes of client idempotency keys |
 //! | `sqlite_quorlite_replies` | the stored replies for those keys |
 //! | `sqlite_quorlite_windows` | idempotency keys of writes that other nodes forwarded to the leader |
-//! | `sqlite_quorlite_loads` | loads in progress (`transfer::load`) |
+//! | `sqlite_quorlite_loads` | loads in progress (`transfer::staging`) |
 //!
 //! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
 //! triggers on them, and the shell commands `.tables` and `.dump` omit them. The tables are not part of the content
