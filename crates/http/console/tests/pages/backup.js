@@ -68,8 +68,7 @@ export const backup = {
       await page.getByRole("button", { name: "Find" }).click();
       await listed;
     }
-    const marked = page.getByRole("listitem").filter({ hasText: "Returned an error" });
-    assert.match(await marked.textContent(), /DELETE FROM lost_and_found/);
+    await page.getByText("Returned an error DELETE FROM lost_and_found").waitFor();
     await entry.getByRole("button", { name: "Before this…" }).click();
     await page.getByLabel("Table", { exact: true }).fill("lost");
     await page.getByRole("button", { name: "Preview" }).click();
