@@ -300,6 +300,15 @@ impl Service {
         self.backend().ok()?.node.leader()
     }
 
+    /// Returns the size in bytes of the largest queued write. Any voter must accept it as the leader, because it is
+    /// acknowledged before it is proposed.
+    pub fn queued_write_bytes_max(&self) -> usize {
+        let command_bytes_max = self
+            .backend()
+            .map_or(usize::MAX, |backend| backend.node.command_bytes_max());
+        command_bytes_max.min(queue::BODY_BYTES_MAX)
+    }
+
     /// Returns whether this node is the leader.
     pub fn is_leader(&self) -> bool {
         self.backend().is_ok_and(|backend| backend.node.is_active_leader())

@@ -14,7 +14,7 @@ use command::rows::{ResultEnd, RowSink};
 use hyper::{Method, StatusCode};
 use memory::Share;
 use service::counters::{add, increment};
-use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
+use service::queue::{QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{Session, SessionState, SqlResponse};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
@@ -404,11 +404,12 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
         request.increment_counter(|requests| &requests.leader_not_found);
         return response::retry_later(Error::from(FailureKind::NoLeader));
     }
+    let bytes_max = request.service().queued_write_bytes_max();
     let too_long = || {
-        let text = format!("queued write exceeds the limit of {BODY_BYTES_MAX} bytes; split it into several requests");
+        let text = format!("queued write exceeds the limit of {bytes_max} bytes; split it into several requests");
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
     };
-    if body.len() > BODY_BYTES_MAX {
+    if body.len() > bytes_max {
         return too_long();
     }
     let statements = match parse_queued_statements(request, &body) {
@@ -418,7 +419,7 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
     // Include the per-statement overhead, as the size check for log entries does. Otherwise a write could be
     // acknowledged here, and later be rejected as too large when its batch is proposed.
     let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
-    if bytes > BODY_BYTES_MAX {
+    if bytes > bytes_max {
         return too_long();
     }
     let reservation = match Share::QueuedWrites.reserve(bytes) {

@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use hyper::Method;
@@ -214,6 +215,22 @@ async fn queued_writes_are_limited() {
         statuses.push(server.post("/db/execute?queue", &write).await.status);
     }
     assert_eq!(statuses, [413, 200, 200, 503]);
+}
+
+#[tokio::test]
+async fn follower_does_not_queue_a_write_that_is_too_large_for_a_smaller_leader() {
+    let (leader, _leader_dir) = start_with_limit(64, &["-node-id", "small"]).await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let limit = (1024 * MB).to_string();
+    let flags = ["-node-id", "large", "-memory-limit", &limit, "-join", &leader.raft];
+    let follower = TestServer::start(&dir, &flags).await;
+    let write = json!([["INSERT INTO t VALUES(?)", "a".repeat(3 * MB)]]).to_string();
+    // The follower learns the leader's limit from its first health report.
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while follower.post("/db/execute?queue", &write).await.status != 413 {
+        assert!(Instant::now() < deadline, "the follower keeps accepting the write");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
 }
 
 #[tokio::test]

@@ -89,6 +89,8 @@ pub(crate) struct WriteQueue {
     last_id: AtomicU64,
     /// The memory that a quorum of voters can give to one write, in bytes.
     quorum_memory_bytes: AtomicI64,
+    /// The memory that the smallest voter can give to one write, in bytes.
+    smallest_memory_bytes: AtomicI64,
 }
 
 #[derive(Default)]
@@ -163,6 +165,7 @@ impl WriteQueue {
             submitted_count: AtomicU64::new(0),
             last_id: AtomicU64::new(0),
             quorum_memory_bytes: AtomicI64::new(i64::MAX),
+            smallest_memory_bytes: AtomicI64::new(i64::MAX),
         }
     }
 
@@ -179,6 +182,8 @@ impl WriteQueue {
         let median = voter_limits.get(voter_limits.len().saturating_sub(1) / 2);
         self.quorum_memory_bytes
             .store(median.copied().unwrap_or(i64::MAX), Ordering::Relaxed);
+        self.smallest_memory_bytes
+            .store(voter_limits.first().copied().unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
     /// Reserves memory for a command of `bytes` bytes, which is kept both encoded and decoded.
@@ -196,6 +201,15 @@ impl WriteQueue {
 
     fn next_id(&self) -> u64 {
         self.last_id.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
+
+impl Node {
+    /// Returns the size in bytes of the largest command that every known voter would accept as the leader.
+    pub fn command_bytes_max(&self) -> usize {
+        // A write may use half of a node's memory, and `WriteQueue::reserve` accepts a command of 3.5% of it.
+        let smallest = self.inner.write_queue.smallest_memory_bytes.load(Ordering::Relaxed);
+        COMMAND_BYTES_MAX.min(usize::try_from(smallest / 16).unwrap_or(usize::MAX))
     }
 }
 
