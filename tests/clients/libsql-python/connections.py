@@ -66,12 +66,12 @@ class sqlalchemy:
         try:
             result = self.connection.exec_driver_sql(sql, args)
             rows = [tuple(row) for row in result] if result.returns_rows else []
+            if self.transaction is None:
+                self.connection.commit()
         except Exception:
             if self.transaction is None:
                 self.connection.rollback()
             raise
-        if self.transaction is None:
-            self.connection.commit()
         return rows
 
     def begin(self):
