@@ -133,6 +133,7 @@ def inject(fault, proxy, wait_for_progress):
         if (in_use is leader) != fault.uses_leader:
             leader.request("POST", "/leader?wait", {"id": in_use.name} if fault.uses_leader else None)
         return (in_use is leader) == fault.uses_leader
+    wait_for_progress()
     wait_for(has_role, "a leadership transfer", PROGRESS_TIMEOUT_S, poll_s=0.5)
     wait_for_progress()
     victim = cluster.leader() if fault.victim == "leader" else proxy.node_in_use()
