@@ -270,6 +270,7 @@ async fn new_leader_delivers_pending_changes() {
 pub struct JsonLineStream {
     body: Incoming,
     rest: Vec<u8>,
+    has_begun: bool,
 }
 
 impl JsonLineStream {
@@ -292,20 +293,25 @@ impl JsonLineStream {
         Self {
             body: response.into_body(),
             rest: Vec::new(),
+            has_begun: false,
         }
     }
 
-    /// Returns the next line of the stream as a JSON value, skipping empty lines.
+    /// Returns the next message. Skips all heartbeats except a change feed's first, because they depend on timing.
     pub async fn next(&mut self) -> Value {
+        let deadline = tokio::time::Instant::now() + 4 * TEST_TIMEOUT;
         loop {
             if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.rest.drain(..=end).collect();
                 if line.len() > 1 {
-                    return serde_json::from_slice(&line).unwrap();
+                    let message: Value = serde_json::from_slice(&line).unwrap();
+                    if !std::mem::replace(&mut self.has_begun, true) || message.get("through").is_none() {
+                        return message;
+                    }
                 }
                 continue;
             }
-            let frame = tokio::time::timeout(TEST_TIMEOUT, self.body.frame()).await.unwrap();
+            let frame = tokio::time::timeout_at(deadline, self.body.frame()).await.unwrap();
             let frame = frame.unwrap().unwrap();
             self.rest.extend_from_slice(&frame.into_data().unwrap());
         }
@@ -374,7 +380,8 @@ async fn large_row_is_not_copied_for_consumers_that_skip_values() {
     feed.next().await;
     assert_eq!(live.next().await["rows"], json!([[1]]));
     server.post_text("/db/execute", insert).await;
-    assert_eq!(feed.next().await["events"][0]["new_row_id"], 2);
+    let inserted = feed.next().await;
+    assert_eq!(inserted["events"][0]["new_row_id"], 2, "{inserted}");
     assert_eq!(live.next().await["added"], json!([[2]]));
     // SQLite itself makes one copy of the row for the preupdate hook.
     let with_capture = peak_memory_mib(&server);
