@@ -295,8 +295,11 @@ async fn node_survives_a_large_schema() {
     execute_sql(&node, "CREATE TABLE t(a)").await;
     // Each SQLite connection needs 30 MB to parse one of these views, and a transaction uses two connections.
     let view = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(450_000));
-    assert!(!execute_sql(&node, &view("first")).await.contains("error"));
-    let rejected = execute_sql(&node, &view("second")).await;
+    // Creating one takes several seconds of CPU time in a debug build, which is minutes on a busy machine.
+    let target = "/db/execute?timeout=10m&db_timeout=10m";
+    let created = node.post_text(target, &json!([view("first")]).to_string()).await;
+    assert!(!created.contains("error"), "{created}");
+    let rejected = node.post_text(target, &json!([view("second")]).to_string()).await;
     assert!(rejected.contains("schema is too large"), "{rejected}");
     let mut open = Vec::new();
     let rejected = loop {
