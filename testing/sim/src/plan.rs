@@ -235,19 +235,8 @@ impl SimPlan {
         if faults.iter().all(|(weight, _)| *weight == 0) {
             faults = FAULT_WEIGHTS.iter().copied().filter(is_allowed).collect();
         }
-        // These faults were added later and have their own RNGs, so that they do not change the other random choices
-        // that are made for a given seed.
-        let is_mixed = workload == SimWorkload::Mixed;
-        for (name, is_possible, one_in, fault) in [
-            ("recovery", voters == VOTERS_MAX, RECOVERY_ONE_IN, SimFault::Recovery),
-            ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
-            ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
-            ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
-        ] {
-            if mutation.is_none() && is_possible && SeededRng::new(seed, name).one_in(3) {
-                let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
-                faults.push((all / one_in + 1, fault));
-            }
+        if mutation.is_none() {
+            add_optional_faults(&mut faults, seed, workload, voters);
         }
         if let Some(fault) = mutation.and_then(fault_that_exposes) {
             faults.push((faults.iter().map(|(weight, _)| weight).sum(), fault));
@@ -344,6 +333,23 @@ fn pick_fault_weights(seed: u64, rng: &mut SeededRng, later_rng: &mut SeededRng)
         (weight * fault_rng.weighted(&[(3, 0), (4, 1), (2, 4)]), *fault)
     };
     FAULT_WEIGHTS.iter().map(reweight).collect()
+}
+
+/// Adds the faults that only a third of the seeds enable. Each has its own RNG, so that it does not change the other
+/// random choices that are made for a given seed.
+fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: SimWorkload, voters: usize) {
+    let is_mixed = workload == SimWorkload::Mixed;
+    for (name, is_possible, one_in, fault) in [
+        ("recovery", voters == VOTERS_MAX, RECOVERY_ONE_IN, SimFault::Recovery),
+        ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
+        ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
+        ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
+    ] {
+        if is_possible && SeededRng::new(seed, name).one_in(3) {
+            let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
+            faults.push((all / one_in + 1, fault));
+        }
+    }
 }
 
 /// Picks the number of voters.

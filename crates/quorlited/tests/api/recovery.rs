@@ -7,6 +7,19 @@ use crate::peer_authentication::write_users_file;
 use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 #[tokio::test]
+async fn recover_does_not_discard_an_entry_that_is_not_in_the_log() {
+    let (_temp_dir, dir) = temp_data_dir();
+    TestServer::start(&dir, &[]).await.stop().await;
+    let path = dir.to_str().unwrap();
+    let (code, _, rejected) = run_quorlited(&["recover", "--yes", "--single-node", "--discard-from", "1000", path]);
+    assert!(
+        code == Some(1) && rejected.contains("cannot discard entry 1000"),
+        "{rejected}"
+    );
+    assert!(!dir.join("raft/peers.json").exists());
+}
+
+#[tokio::test]
 async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
     let mut cluster = TestCluster::form().await;
     let first = &cluster.nodes[0];
@@ -30,12 +43,6 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
         "while the node is running: {rejected}"
     );
     cluster.nodes.clear();
-
-    let (code, _, rejected) = run_quorlited(&[&args[..], &["--discard-from", "1000"]].concat());
-    assert!(
-        code == Some(1) && rejected.contains("cannot discard entry 1000"),
-        "{rejected}"
-    );
 
     // Standard input is empty, so the command receives no confirmation at its prompt and must fail.
     let unconfirmed = Command::new(env!("CARGO_BIN_EXE_quorlited"))
