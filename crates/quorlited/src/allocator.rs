@@ -2,15 +2,16 @@
 //!
 //! mimalloc is fast for small blocks, but keeps freed memory for a second and copies a block to enlarge it. A burst of
 //! uploads would occupy several times the memory that the budget has granted. Large blocks therefore come from the
-//! system allocator, which maps them individually, enlarges them in place and unmaps them when they are freed.
+//! system allocator, which can enlarge them in place, and lets any thread return their memory to the kernel.
 #![allow(unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 
 use mimalloc::MiMalloc;
 
-/// Blocks of at least this size come from the system allocator. Smaller blocks are too frequent for a system call each.
-const LARGE_BYTES_MIN: usize = 1 << 20;
+/// Blocks of at least this size come from the system allocator. For larger blocks, mimalloc keeps a page of 4 MiB per
+/// size class and thread, which no other thread can release. Those pages filled 75 MB of an idle node with 128 MB.
+const LARGE_BYTES_MIN: usize = 80 << 10;
 
 /// Allocates small blocks with mimalloc and large blocks with the system allocator.
 pub struct ServerAllocator;
