@@ -36,7 +36,7 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
 const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
-     lost will not be retried; to enable retries, pass --user with a user that has the status permission";
+     lost will not be retried; to enable retries, pass valid credentials for a user that has the status permission";
 
 /// The nodes of one cluster, each identified by its `HOST:PORT`, and an HTTP client to reach them.
 pub struct NodePool {

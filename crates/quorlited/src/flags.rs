@@ -202,6 +202,9 @@ fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
             ))),
         },
         FlagType::Int => parse_signed(text).map(FlagValue::Int).map_err(invalid),
+        FlagType::Uint if flag.name == "memory-limit" => parse_unsigned(text)
+            .map(FlagValue::Uint)
+            .map_err(|_| invalid("parse error\nGive the limit in bytes, e.g. 134217728 for 128 MiB.")),
         FlagType::Uint => parse_unsigned(text).map(FlagValue::Uint).map_err(invalid),
         FlagType::Duration => duration::parse_ns(text)
             .map(FlagValue::Duration)

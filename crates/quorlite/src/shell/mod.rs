@@ -113,7 +113,8 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
         Err(error) => format_usage_error(&error),
         Ok(options) if options.is_version => return exit_code(print_and_flush(&version_text()).is_err()),
         Ok(options) if name == ProgramName::Quorlite && !options.positional.is_empty() => format!(
-            "unexpected argument {:?}; use -e to run a statement or dot command, or -H to set the host",
+            "unexpected argument {:?}; use -e to run a statement or dot command, or -H to set the host; a \
+             subcommand must come before all options",
             options.positional[0]
         ),
         Ok(options) => match options.client_settings() {
