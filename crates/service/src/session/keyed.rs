@@ -34,6 +34,7 @@ use crate::sql::{into_reply, is_aborted};
 use crate::transaction::TransactionToken;
 use crate::{
     Caller, Error, FailureKind, KEY_EXPIRED, KEY_REUSED, Operation, OperationResponse, Served, Service, SqlRequest,
+    authorize,
 };
 
 /// The position that the end marker is stored with.
@@ -135,6 +136,10 @@ impl KeyedRequest {
         encoder: impl Fn() -> E,
     ) -> Result<Served<OperationResponse>, Error> {
         let key = (kind != RequestKind::Query).then(|| self.next_key(self.position));
+        // Resolving a write appends a log entry. `Service::run_statements` checks the permission in all other cases.
+        if self.attempt == Attempt::Resolve && key.is_some() {
+            authorize(caller, Permission::Execute)?;
+        }
         let served = match (self.attempt, key) {
             (Attempt::First | Attempt::Resend, key) => {
                 sql.key = key;

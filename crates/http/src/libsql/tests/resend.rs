@@ -174,3 +174,11 @@ async fn a_temporary_failure_stops_the_whole_request() {
         assert_eq!((status, &response["code"]), (503, &json!("SQLITE_BUSY")), "{sql}");
     }
 }
+
+#[tokio::test]
+async fn resolving_a_write_requires_the_execute_permission() {
+    let server = TestServer::with_users(r#"[{"username": "*", "perms": ["query"]}]"#);
+    let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
+    let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
+    assert_eq!(response["results"][0]["error"]["code"], "SQLITE_AUTH", "{response}");
+}

@@ -48,6 +48,7 @@ fn key_since_header_is_parsed_and_validated() {
         &[(&KEY_SINCE_HEADER, "17")][..],
         &[(&IDEMPOTENCY_KEY_HEADER, "k"), (&KEY_SINCE_HEADER, "-1")],
         &[(&IDEMPOTENCY_KEY_HEADER, "")],
+        &[(&IDEMPOTENCY_KEY_HEADER, "k #0")],
     ] {
         assert_eq!(parse_key_headers(invalid), Err("400 Bad Request".to_owned()));
     }
