@@ -80,6 +80,8 @@ pub struct ResultWriter {
     format: ResultFormat,
     /// The outcome of each statement so far; `None` for a skipped statement.
     pub outcomes: Vec<Option<Result<(), HranaError>>>,
+    /// The ascending indexes of the statements that report an error only because their stored result is gone.
+    results_not_kept: Vec<usize>,
     /// The offset in `json` of the result that is being written.
     current_start: Option<usize>,
     /// The number of rows in the result that is being written.
@@ -190,6 +192,7 @@ impl ResultWriter {
             json: OutputBuffer::default(),
             format,
             outcomes: Vec::new(),
+            results_not_kept: Vec::new(),
             current_start: None,
             rows: 0,
             chunks: None,
@@ -586,6 +589,7 @@ fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], result
     let kind = match failure.code.as_str() {
         REPLY_NOT_KEPT => {
             for kind in kinds {
+                results.results_not_kept.push(results.outcomes.len());
                 match kind {
                     StatementKind::Control(_) => results.push_empty_result(),
                     _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
@@ -619,9 +623,11 @@ pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut Re
 
 /// Evaluates a step's condition against the outcomes of the preceding steps.
 pub fn evaluate_condition(condition: &StepCondition, results: &ResultWriter, is_autocommit: bool) -> bool {
+    // A resent batch must take the same branch as the attempt that applied the step.
+    let has_succeeded = |step: &usize| results.is_ok(*step) || results.results_not_kept.binary_search(step).is_ok();
     match condition {
-        StepCondition::Ok(step) => results.is_ok(*step),
-        StepCondition::Error(step) => !results.is_ok(*step),
+        StepCondition::Ok(step) => has_succeeded(step),
+        StepCondition::Error(step) => !has_succeeded(step),
         StepCondition::Not(inner) => !evaluate_condition(inner, results, is_autocommit),
         StepCondition::And(all) => all
             .iter()

@@ -182,3 +182,21 @@ async fn resolving_a_write_requires_the_execute_permission() {
     let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
     assert_eq!(response["results"][0]["error"]["code"], "SQLITE_AUTH", "{response}");
 }
+
+#[tokio::test]
+async fn a_resent_batch_does_not_take_the_failure_branch_of_a_committed_transaction() {
+    let server = start_server().await;
+    let steps = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 0 })),
+        batch_step("COMMIT", json!({ "type": "ok", "step": 1 })),
+        batch_step("INSERT INTO t VALUES('failed')", json!({ "type": "error", "step": 2 })),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    for attempt in ["first", "resend"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        let results = &response["results"][0]["response"]["result"]["step_results"];
+        assert!(results[2].is_object() && results[3].is_null(), "{response}");
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
