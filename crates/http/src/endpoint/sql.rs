@@ -154,7 +154,17 @@ async fn run_in_session(
     };
     let mut session = Session::resume(request.service(), &request.caller, state);
     session.keyed = keyed;
-    let response = match session.run(kind, sql, make_encoder).await {
+    let mut served = session.run(kind, sql, make_encoder).await;
+    // If a resent write failed without reaching the log, an earlier attempt must not take effect either.
+    let is_key_unused = match served.as_ref().map(|served| &served.response) {
+        Ok(SqlResponse::Reply(reply)) => reply.index == 0,
+        Ok(SqlResponse::Rows(_)) => false,
+        Err(error) => error.outcome() == service::WriteOutcome::Rejected,
+    };
+    if is_key_unused && let Err(error) = session.finish_keyed_request().await {
+        served = Err(error);
+    }
+    let response = match served {
         Ok(served) => {
             let response = match served.response {
                 SqlResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
