@@ -306,18 +306,13 @@ async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &Sq
         ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong | ReadLevel::Auto => ReadLevel::Linearizable,
     };
     let confirmation = SqlRequest {
-        statements: vec![Statement::new("SELECT 1")],
         read: Some(ReadConsistency {
             level: level.into(),
             ..requested
         }),
         ..SqlRequest::default()
     };
-    service
-        .query(&Caller::internal(caller.timeout), confirmation, || {
-            ResultLineEncoder::new("")
-        })
-        .await?;
+    service.confirm_local_read(caller, &confirmation).await?;
     Ok(service.status()?.applied.0)
 }
 

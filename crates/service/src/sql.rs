@@ -159,6 +159,17 @@ impl Service {
         Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
+    /// Waits until this node's own database satisfies the read consistency of `sql`, without forwarding anything.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`FailureKind::NoLeader`] if the level requires a leader and none can confirm the read.
+    pub async fn confirm_local_read(&self, caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
+        let request = make_read_request(caller, sql);
+        self.backend()?.node.confirm_read(request).await?;
+        Ok(())
+    }
+
     /// Runs the statements of `operation` on this node.
     pub(crate) async fn run_sql<E: ResultEncoder>(
         &self,
