@@ -4,7 +4,7 @@ use bytes::Bytes;
 use command::request::KeyOrigin;
 use hyper::StatusCode;
 use service::session::KeyedRequest;
-use service::{Error, WriteOutcome};
+use service::{Error, FailureKind, WriteOutcome};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::libsql::message::HranaProtocolError;
@@ -44,10 +44,15 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
     )
 }
 
-/// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 and 503 mean
+/// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 to 504 mean
 /// that resending the request continues it, and 503 also means that this attempt had no effect.
 pub(super) fn stopped_response(error: Error) -> ApiResponse {
     match error.outcome() {
+        // No statement was in progress, so unlike 502, this status does not suggest that the request crashed a node.
+        WriteOutcome::Rejected if error.kind() == FailureKind::Failed => {
+            let error = HranaError::new("TRANSACTION_UNKNOWN", error.message);
+            error_response(StatusCode::GATEWAY_TIMEOUT, &error)
+        }
         WriteOutcome::NotAppended => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into()),
         WriteOutcome::Unknown => error_response(StatusCode::BAD_GATEWAY, &error.into()),
         WriteOutcome::Rejected => error_response(StatusCode::UNPROCESSABLE_ENTITY, &error.into()),

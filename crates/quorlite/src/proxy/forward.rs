@@ -282,6 +282,7 @@ fn find_failure(response: &Response<NodeBody>) -> Option<AttemptFailure> {
     match response.status() {
         StatusCode::SERVICE_UNAVAILABLE => return Some(AttemptFailure::NoEffect),
         StatusCode::BAD_GATEWAY => return Some(AttemptFailure::Lost),
+        StatusCode::GATEWAY_TIMEOUT => return Some(AttemptFailure::Timeout),
         // Most responses contain no error code, so search for the field name before parsing the JSON.
         _ if rest.is_some() || !buffered.windows(6).any(|word| word == b"\"code\"") => return None,
         _ => {}

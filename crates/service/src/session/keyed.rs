@@ -211,7 +211,7 @@ impl KeyedRequest {
         }
         match self.stopped_by.take() {
             Some(error) if self.has_effects && error.outcome() == WriteOutcome::NotAppended => Err(Error::new(
-                FailureKind::Unknown,
+                FailureKind::Failed,
                 format!("the request was only partly applied: {error}"),
             )),
             Some(error) => Err(error),

@@ -102,7 +102,8 @@ impl<'r> Session<'r> {
     /// # Errors
     ///
     /// After an error, the results of the statements must not be sent to the client. Unless [`Error::outcome`] is
-    /// `Rejected`, resending the request with the same key continues it.
+    /// `Rejected`, resending the request with the same key continues it. It also does after [`FailureKind::Failed`],
+    /// which means that the cluster became unavailable between two statements, after some writes were applied.
     pub async fn finish_keyed_request(&mut self) -> Result<(), Error> {
         match &mut self.keyed {
             Some(keyed) => Box::pin(keyed.finish(self.service, self.caller)).await,
