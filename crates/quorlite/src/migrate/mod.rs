@@ -19,7 +19,7 @@ use anyhow::{Context as _, bail};
 use serde::Serialize;
 
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
-use crate::client::ApiClient;
+use crate::client::{ApiClient, ClientError};
 use crate::migrate::files::Migration;
 use crate::migrate::request::{Batch, Options, query, text_at};
 
@@ -175,12 +175,14 @@ impl Migrator {
     fn apply(&mut self, migration: &Migration) -> anyhow::Result<()> {
         let mut batch = Batch::default();
         let positions = batch.push_migration(migration, &self.options)?;
-        let results = batch
-            .send(&self.client, "transaction", &self.options)
-            .with_context(|| {
-                let name = &migration.name;
-                format!("{name} was either applied completely or not at all; run the command again to continue")
-            })?;
+        let sent = batch.send(&self.client, "transaction", &self.options);
+        let results = sent.map_err(|error| {
+            let outcome = match error.downcast_ref::<ClientError>() {
+                Some(ClientError::Unauthorized(_)) => "was not applied",
+                _ => "was either applied completely or not at all; run the command again to continue",
+            };
+            error.context(format!("{} {outcome}", migration.name))
+        })?;
         match batch.check_results(migration, positions, &results) {
             Ok(seconds) => self.record(&migration.name, "applied", None, Some(seconds)),
             Err(error) => match self.fetch_history() {

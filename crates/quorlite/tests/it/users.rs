@@ -37,6 +37,17 @@ fn a_read_only_user_can_query_but_not_write() {
 }
 
 #[test]
+fn an_unauthorized_migration_is_reported_as_not_applied() {
+    let (node, _users) = start_node_with_authentication();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("1.sql"), "CREATE TABLE pet(id)").unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    command.args(["migrate", "-u", "reader:r3ad", "-p", &node.port.to_string()]);
+    let printed = String::from_utf8(command.arg(directory.path()).output().unwrap().stderr).unwrap();
+    assert!(printed.contains("1 was not applied: unauthorized"), "{printed}");
+}
+
+#[test]
 fn passwords_need_not_be_on_the_command_line() {
     let (node, _users) = start_node_with_authentication();
     let file = node.write_file("password", "s3:cret\n");
