@@ -14,7 +14,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
@@ -197,6 +197,7 @@ async fn serve_websocket(
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let (writer, reader) = socket.split();
     let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
+    let stall_timeout = state.service.options().reads.stall_timeout;
     let connection = Connection {
         state,
         client,
@@ -211,19 +212,30 @@ async fn serve_websocket(
         streams: HashMap::new(),
         responses,
     };
-    tokio::join!(connection.read_messages(reader), write_responses(writer, receiver));
+    let mut writing = pin!(write_responses(writer, receiver, stall_timeout));
+    tokio::select! {
+        () = connection.read_messages(reader) => writing.await,
+        () = &mut writing => {}
+    }
 }
 
-/// Sends responses until all streams have ended or the client disconnects.
-async fn write_responses(mut writer: impl Sink<Message> + Unpin, mut responses: mpsc::Receiver<Message>) {
+/// Sends responses until all streams have ended, the client disconnects, or it accepts no frame for `stall_timeout`.
+async fn write_responses(
+    mut writer: impl Sink<Message> + Unpin,
+    mut responses: mpsc::Receiver<Message>,
+    stall_timeout: Duration,
+) {
     while let Some(response) = responses.recv().await {
         for frame in split_into_frames(response) {
-            if writer.send(frame).await.is_err() {
+            if !matches!(
+                tokio::time::timeout(stall_timeout, writer.send(frame)).await,
+                Ok(Ok(()))
+            ) {
                 return;
             }
         }
     }
-    writer.close().await.ok();
+    tokio::time::timeout(stall_timeout, writer.close()).await.ok();
 }
 
 /// Splits a large text message into frames.

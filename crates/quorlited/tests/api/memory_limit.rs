@@ -206,6 +206,30 @@ async fn large_request_heads_are_limited() {
 }
 
 #[tokio::test]
+async fn websocket_client_that_stops_reading_does_not_keep_its_results() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-http-stall-timeout", "3s"]).await;
+    let upgrade = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+                   Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
+    let mut socket = send_raw(&server, upgrade);
+    assert_eq!(read_status(&mut socket), 101);
+    let request = |request: Value| json!({"type": "request", "request_id": 0, "request": request});
+    let statement = json!({"sql": "SELECT zeroblob(12000000)"});
+    for message in [
+        json!({"type": "hello"}),
+        request(json!({"type": "open_stream", "stream_id": 0})),
+        request(json!({"type": "execute", "stream_id": 0, "stmt": statement})),
+    ] {
+        let text = message.to_string();
+        // A masked text frame of less than 126 bytes. With a mask of zeros, the payload needs no masking.
+        let header = [0x81, 0x80 | u8::try_from(text.len()).unwrap(), 0, 0, 0, 0];
+        socket.write_all(&[&header[..], text.as_bytes()].concat()).unwrap();
+    }
+    wait_for_share_use(&server, "results", |used| used > 0).await;
+    wait_for_share_use(&server, "results", |used| used == 0).await;
+}
+
+#[tokio::test]
 async fn queued_writes_are_limited() {
     let flags = ["-write-queue-timeout", "10m", "-write-queue-batch-size", "1000"];
     let (server, _temp_dir) = start_with_limit(128, &flags).await;
