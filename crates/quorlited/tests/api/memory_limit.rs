@@ -251,9 +251,10 @@ async fn follower_does_not_queue_a_write_that_is_too_large_for_a_smaller_leader(
     let write = json!([["INSERT INTO t VALUES(?)", "a".repeat(3 * MB)]]).to_string();
     // The follower learns the leader's limit from its first health report.
     let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(Duration::from_millis(250));
     while follower.post("/db/execute?queue", &write).await.status != 413 {
         assert!(Instant::now() < deadline, "the follower keeps accepting the write");
-        tokio::time::sleep(Duration::from_millis(250)).await;
+        ticker.tick().await;
     }
 }
 
