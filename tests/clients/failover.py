@@ -32,6 +32,9 @@ RETRYABLE_ERROR = re.compile("TRANSACTION_TIMEOUT|transaction has ended|SQLITE_B
 # Every connection must complete this many writes before and after each fault.
 WRITES_PER_PHASE = 6
 TRANSACTION_INTERVAL = 5
+
+# A connection that has completed its writes continues with this pause, which leaves the CPU to slower connections.
+PAUSE_S = 0.5
 PROGRESS_TIMEOUT_S = 120
 
 
@@ -43,8 +46,8 @@ class Workload(threading.Thread):
         self.client, self.url = client, url
         self.table = re.sub(r"\W", "_", client.name)
         self.acknowledged, self.unknown = set(), set()
-        self.writes = self.errors = self.number = 0
-        self.should_stop, self.failure = False, None
+        self.writes = self.writes_wanted = self.errors = self.number = 0
+        self.should_stop, self.failure, self.has_work = False, None, threading.Event()
 
     def run(self):
         try:
@@ -61,6 +64,9 @@ class Workload(threading.Thread):
 
     def write_until_stopped(self, connection):
         while not self.should_stop:
+            if self.writes >= self.writes_wanted:
+                self.has_work.clear()
+                self.has_work.wait(PAUSE_S)
             is_explicit = self.client.transactions == "explicit" and self.number % TRANSACTION_INTERVAL == 1
             numbers = range(self.number, self.number + (2 if is_explicit else 1))
             self.number = numbers.stop
@@ -133,13 +139,10 @@ def inject(fault, proxy, wait_for_progress):
         if (in_use is leader) != fault.uses_leader:
             leader.request("POST", "/leader?wait", {"id": in_use.name} if fault.uses_leader else None)
         return (in_use is leader) == fault.uses_leader
-    wait_for_progress()
     wait_for(has_role, "a leadership transfer", PROGRESS_TIMEOUT_S, poll_s=0.5)
-    wait_for_progress()
     victim = cluster.leader() if fault.victim == "leader" else proxy.node_in_use()
     began = time.monotonic()
-    victim.kill() if fault.action == "kill" else victim.process.send_signal(signal.SIGSTOP)
-    wait_for_progress()
+    wait_for_progress(victim.kill if fault.action == "kill" else lambda: victim.process.send_signal(signal.SIGSTOP))
     role = "the leader" if fault.uses_leader else "a follower"
     print(f"  {fault.action} the {fault.victim}, using {role}: all continued within {time.monotonic() - began:.1f} s", flush=True)
     # A frozen node now continues with the requests that the proxy has resent to other nodes.
@@ -153,13 +156,22 @@ def run_failover_test(cluster, clients):
         workloads = [Workload(client, f"http://127.0.0.1:{proxy.port}") for client in clients]
         cluster.leader().execute(*(f"CREATE TABLE {workload.table}(n INTEGER)" for workload in workloads))
 
-        def wait_for_progress():
-            for workload, target in [(workload, workload.writes + WRITES_PER_PHASE) for workload in workloads]:
-                wait_for(lambda: workload.failure or workload.writes >= target, workload.client.name, PROGRESS_TIMEOUT_S)
+        def wait_for_progress(fault=lambda: None):
+            """Makes all connections write without a pause, calls `fault`, and waits for the writes that follow it."""
+            for step in (fault, lambda: None):
+                for workload in workloads:
+                    workload.writes_wanted = workload.writes + WRITES_PER_PHASE
+                    workload.has_work.set()
+                wait_for(lambda: any(each.failure or each.writes > each.writes_wanted - WRITES_PER_PHASE for each in workloads),
+                         "a write", PROGRESS_TIMEOUT_S, poll_s=0.002)
+                step()
+            for workload in workloads:
+                wait_for(lambda: workload.failure or workload.writes >= workload.writes_wanted, workload.client.name, PROGRESS_TIMEOUT_S)
 
         for workload in workloads:
             workload.start()
         try:
+            wait_for_progress()
             for fault in FAULTS:
                 inject(fault, proxy, wait_for_progress)
             wait_for_progress()

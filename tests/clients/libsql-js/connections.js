@@ -33,7 +33,11 @@ function betterSqlite (url, authToken) {
         await body(run)
         db.exec('COMMIT')
       } catch (error) {
-        db.exec('ROLLBACK')
+        try {
+          db.exec('ROLLBACK')
+        } catch {
+          // A failed COMMIT has already ended the transaction.
+        }
         throw error
       }
     },
