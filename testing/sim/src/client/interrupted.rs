@@ -31,6 +31,10 @@ impl SimClient {
             true => self.exceed_timeout(statements).await,
             false => self.cancel_write(statements).await,
         };
+        // The write may finish before it can be canceled. This client's session reads must then include it.
+        if let Outcome::Acknowledged { index, .. } = outcome {
+            self.seen_index = self.seen_index.max(index);
+        }
         let line = format!("interrupted write {}-{}: {outcome:?}", id.client, id.sequence);
         self.world.trace.record_line(&format!("c{}", self.id), line);
         self.world.history.record_write(RecordedWrite {
