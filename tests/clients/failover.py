@@ -168,8 +168,10 @@ def run_failover_test(cluster, clients):
             for workload in workloads:
                 wait_for(lambda: workload.failure or workload.writes >= workload.writes_wanted, workload.client.name, PROGRESS_TIMEOUT_S)
 
+        # Start one at a time, because several runtimes that start at once can exceed the timeout of their first command.
         for workload in workloads:
             workload.start()
+            wait_for(lambda: workload.failure or workload.writes, workload.client.name, PROGRESS_TIMEOUT_S)
         try:
             wait_for_progress()
             for fault in FAULTS:
