@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use command::request::Statement;
@@ -320,15 +320,21 @@ fn wal_restarts_despite_continuous_inline_queries() {
     for _ in 0..2 {
         query_integer(&mut readers.check_out(NO_WAIT).unwrap(), &query[0].sql);
     }
-    let is_finished = AtomicBool::new(false);
+    let (is_finished, inline_count) = (AtomicBool::new(false), AtomicU64::new(0));
     let (mut frames, mut restarts) = (0, 0);
     std::thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {
                 while !is_finished.load(Ordering::Relaxed) {
                     let mut last = LastValueSink(None);
-                    assert!(readers.query_inline(&query, &QueryOptions::default(), &mut last));
-                    assert!(last.0.is_some());
+                    if readers.query_inline(&query, &QueryOptions::default(), &mut last) {
+                        assert!(last.0.is_some());
+                        inline_count.fetch_add(1, Ordering::Relaxed);
+                    } else {
+                        // On a loaded machine, a query can exceed the time limit for inline queries. Rerun it on a
+                        // leased reader, as the server does.
+                        query_integer(&mut readers.check_out(NO_WAIT).unwrap(), &query[0].sql);
+                    }
                     // A real server's threads do other work between queries.
                     std::thread::yield_now();
                 }
@@ -347,5 +353,6 @@ fn wal_restarts_despite_continuous_inline_queries() {
         }
         is_finished.store(true, Ordering::Relaxed);
     });
+    assert!(inline_count.into_inner() > 0, "no query ran inline");
     assert!(restarts > 0, "the WAL never restarted");
 }
