@@ -288,6 +288,23 @@ impl Users {
         hmac::verify(&self.key, password.as_bytes(), tag.as_ref()).is_ok()
     }
 
+    fn add_token(&mut self, name: &str, hash: &str, expires: Option<String>, grant: Grant) -> Result<(), String> {
+        if hash.len() != 64 || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(format!(
+                "invalid token_hash for user {name}; generate one with `quorlited token`"
+            ));
+        }
+        let last_day = expires.map(|date| {
+            date.parse()
+                .ok()
+                .filter(|day: &NaiveDate| day.to_string() == date)
+                .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
+        });
+        let last_day = last_day.transpose()?;
+        self.tokens.insert(hash.to_ascii_lowercase(), Token { grant, last_day });
+        Ok(())
+    }
+
     fn add_entry(&mut self, entry: Entry) -> Result<(), String> {
         let name = entry.username.unwrap_or_default();
         let mut permissions = Permissions::default();
@@ -311,20 +328,7 @@ impl Users {
             name: Some(name.as_str().into()),
         };
         if let Some(hash) = entry.token_hash {
-            if hash.len() != 64 || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-                return Err(format!(
-                    "invalid token_hash for user {name}; generate one with `quorlited token`"
-                ));
-            }
-            let last_day = entry.expires.map(|date| {
-                date.parse()
-                    .ok()
-                    .filter(|day: &NaiveDate| day.to_string() == date)
-                    .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
-            });
-            let last_day = last_day.transpose()?;
-            self.tokens.insert(hash.to_ascii_lowercase(), Token { grant, last_day });
-            return Ok(());
+            return self.add_token(&name, &hash, entry.expires, grant);
         }
         if entry.expires.is_some() {
             return Err(format!(

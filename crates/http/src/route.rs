@@ -94,6 +94,17 @@ fn required_permission(head: &Parts, route: Option<&ApiRoute>) -> Permission {
     route.map_or(Permission::Public, |route| route.permission)
 }
 
+/// Returns what a follower does with a request that only the leader can run.
+fn non_leader_policy(head: &Parts, params: &Params) -> NonLeaderPolicy {
+    if params.has_flag("redirect") {
+        NonLeaderPolicy::Redirect
+    } else if head.headers.contains_key(&crate::request::ATTEMPT_HEADER) {
+        NonLeaderPolicy::ForwardWithoutResend
+    } else {
+        NonLeaderPolicy::Forward
+    }
+}
+
 /// Checks a request and passes it to its route's handler.
 pub async fn dispatch(
     state: Arc<ApiState>,
@@ -130,13 +141,7 @@ pub async fn dispatch(
         client,
         started_at: began,
         timeout: params.timeout(),
-        non_leader_policy: if params.has_flag("redirect") {
-            NonLeaderPolicy::Redirect
-        } else if head.headers.contains_key(&crate::request::ATTEMPT_HEADER) {
-            NonLeaderPolicy::ForwardWithoutResend
-        } else {
-            NonLeaderPolicy::Forward
-        },
+        non_leader_policy: non_leader_policy(&head, &params),
         identity: CallerIdentity::default(),
     };
     // Build the `ApiRequest` before the first `await`. Otherwise the future would have to store both `head` and the
