@@ -27,7 +27,7 @@ use std::time::{Duration, Instant, SystemTime};
 use clap::{CommandFactory as _, Parser};
 use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Retry, RetryPolicy};
 
-use crate::arguments::{self, parse_endpoints};
+use crate::arguments::{allow_boolean_value, parse_endpoints};
 use crate::bench::connection::{BenchConnection, BenchFailure};
 use crate::bench::options::BenchWorkload;
 use crate::bench::report::{Recorder, Report};
@@ -197,8 +197,12 @@ fn setup_error(options: &BenchOptions, failure: BenchFailure) -> Error {
 /// Send the same statement repeatedly, one request at a time.
 #[derive(Parser)]
 #[command(name = "rqbench", no_binary_name = true, args_override_self = true)]
-#[command(mut_arg("is_transaction", arguments::allow_boolean_value))]
-#[command(mut_arg("is_queued", arguments::allow_boolean_value))]
+#[allow(
+    clippy::duplicated_attributes,
+    reason = "the same function configures two different arguments"
+)]
+#[command(mut_arg("is_transaction", allow_boolean_value))]
+#[command(mut_arg("is_queued", allow_boolean_value))]
 struct RqbenchArguments {
     /// Node address.
     #[arg(short, alias = "a", value_name = "HOST:PORT", default_value = "localhost:4001")]
