@@ -55,7 +55,8 @@ const WINDOWS_MAX: usize = 1024;
 /// Maximum number of replies to forwarded writes that are cached in memory.
 const FORWARD_REPLIES_MAX: usize = 1024;
 
-const REPLY_NOT_STORED_MESSAGE: &str = "this request was already applied, but its response is not stored";
+const REPLY_NOT_STORED_MESSAGE: &str =
+    "this request was already executed, but its response is not stored; check the data to see whether it succeeded";
 const KEY_TOO_OLD_MESSAGE: &str =
     "could not determine whether this request was applied: its idempotency key is too old";
 
