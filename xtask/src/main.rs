@@ -14,9 +14,9 @@ use std::process::ExitCode;
 enum Task {
     /// Run rustfmt, tidy, Clippy, the tests, rustdoc and cargo-deny without modifying any source files.
     Ci,
-    /// Apply automatic fixes.
+    /// Apply Clippy's automatic fixes, and format the code with rustfmt.
     Fix,
-    /// Check the repository rules.
+    /// Check the repository's rules for layering, file headers, names, vocabulary and citations.
     Tidy,
     /// Build the documentation site.
     Site,

@@ -17,8 +17,8 @@ use std::process::{Command, Stdio};
 /// The index page, which lists all pages by chapter.
 const INDEX_PAGE: &str = "docs/README.md";
 
-/// File name of the table of contents that mdBook reads. The literal is split so that tidy does not report it as a
-/// reference to a missing page.
+/// File name of the table of contents that mdBook reads. The literal is split so that `cargo xtask tidy` does not
+/// report it as a reference to a missing page.
 const SUMMARY_FILE: &str = concat!("SUMMARY", ".md");
 
 const SOURCE_DIRS: &[&str] = &["docs/", "deploy/", "examples/"];

@@ -139,9 +139,9 @@ impl AccessControl {
         CallerIdentity::trusted(file.and_then(|file| file.with_loaded(|loaded| loaded.node_credentials.clone())))
     }
 
-    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if the
-    /// credentials have already passed the login throttle: another node forwarded the request, or an open stream is
-    /// checked again. Such checks are not delayed.
+    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, which is used to
+    /// throttle failed logins. Pass `None` if the credentials have already passed the login throttle, i.e. if another
+    /// node forwarded the request or the caller of an open stream is being reauthorized. Failures are then not delayed.
     ///
     /// # Errors
     ///
@@ -164,8 +164,9 @@ impl AccessControl {
             permission,
             credentials,
         };
-        // A public permission needs no login. `query` is the exception, because it opens libSQL streams and
-        // transactions, which go on to use the caller's other permissions.
+        // If anonymous callers have the required permission, the credentials do not need to be checked. `query` is the
+        // exception: a request with that permission can open a libSQL stream or a transaction, whose later statements
+        // may need the user's other permissions, e.g. `execute`.
         let is_public = caller.public_permissions.allows(permission);
         let Some(credentials) = caller
             .credentials
@@ -201,12 +202,13 @@ impl AccessControl {
         }
     }
 
-    /// Returns a ticket with which `identity`, an authorized caller, can request `scope` until `expires`. If queries
-    /// need no credentials, returns a placeholder.
+    /// Returns a ticket that lets `identity`, an authorized caller, access `scope` (e.g. one live query) until
+    /// `expires`. If access control is disabled or the caller is anonymous, returns the placeholder `anonymous`.
     ///
     /// # Errors
     ///
-    /// Returns [`AccessDenied::NoTicketKey`], or [`AccessDenied::Unauthorized`] if the user no longer exists.
+    /// Returns [`AccessDenied::NoTicketKey`] if this node has not joined a cluster yet, or
+    /// [`AccessDenied::Unauthorized`] if the user no longer exists.
     pub fn issue_ticket(
         &self,
         identity: &CallerIdentity,
@@ -292,8 +294,8 @@ impl Permissions {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallerIdentity {
     permissions: Permissions,
-    /// The credentials and the grant, stored in an `Arc` to keep the identity small, because it is moved with every
-    /// request.
+    /// The caller's credentials and access rights. They are stored in an `Arc` to keep the identity small, because the
+    /// identity is moved with every request.
     details: Option<Arc<IdentityDetails>>,
 }
 
@@ -448,8 +450,8 @@ impl UsersFile {
     ) -> Result<Grant, AccessDenied> {
         let delay = from.map_or(Duration::ZERO, |_| FAILED_LOGIN_DELAY);
         if !credentials.token.is_empty() {
-            // The token is already known to be invalid. Tokens are too long to guess, so the rejection is delayed
-            // without taking the login lock.
+            // The token is already known to be invalid. The login lock exists to limit guessing, and tokens are too
+            // long to guess, so delay the rejection without taking the lock.
             tokio::time::sleep(delay).await;
             return Err(AccessDenied::Unauthorized);
         }
@@ -478,7 +480,7 @@ impl UsersFile {
             return Ok(grant);
         }
         let granted = if users.uses_slow_hashes() {
-            // The semaphore is never closed.
+            // Ignoring the result is safe: `acquire` fails only if the semaphore is closed, which never happens.
             let _permit = self.hash_permits.acquire().await;
             let checked = tokio::task::spawn_blocking(move || users.verify_password(&credentials));
             checked.await.unwrap_or(None)

@@ -113,7 +113,7 @@ impl AuditLog {
                 (&self.file).write_all(&line)
             });
         if let Err(error) = written {
-            warn!(%error, action, "could not write audit log");
+            warn!(%error, action, "could not write a record to the audit log");
         }
     }
 }

@@ -32,7 +32,7 @@ pub use crate::users::Error;
 /// it has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Permission {
-    /// Requires no permission.
+    /// No permission is required, so any caller may perform the operation.
     Public,
     /// `execute`: run statements that write.
     Execute,

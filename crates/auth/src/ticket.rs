@@ -23,7 +23,8 @@ use crate::users::{Grant, Users, encode_hex};
 pub struct Ticket {
     /// The text that [`crate::AccessControl::issue_ticket`] returned.
     pub text: String,
-    /// What the client is requesting.
+    /// The resource that the client is requesting, e.g. one live query. It must match the scope for which the ticket
+    /// was issued.
     pub scope: String,
 }
 

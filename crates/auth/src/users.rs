@@ -92,11 +92,13 @@ pub struct Grant {
 
 struct User {
     secret: StoredPassword,
-    /// A hash of the password or password hash in the users file. Unlike `secret`, it is the same on every node.
+    /// A hash of the user's `password` or `password_hash` field, which is part of the signed data of a ticket. Unlike
+    /// `secret`, this hash is the same on every node.
     secret_hash: String,
     /// The HMAC of the correct password, cached at the first successful login to avoid repeating the slow hash.
     cached_login: OnceLock<Tag>,
-    /// The client addresses that have recently sent a wrong password, and until when they may not use `cached_login`.
+    /// Maps each client address that recently sent a wrong password for this user to the time when that address may use
+    /// `cached_login` again.
     throttled_until: Mutex<HashMap<IpAddr, Instant>>,
     grant: Grant,
 }
@@ -200,8 +202,8 @@ impl Users {
     }
 
     /// Like [`Self::look_up`], but does not accept a cached password if `client` has sent a wrong password for the same
-    /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the correct
-    /// guess by its immediate response.
+    /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the
+    /// correct guess by its immediate response.
     pub(crate) fn look_up_throttled(&self, credentials: &Credentials, client: IpAddr) -> CredentialLookup {
         let is_cached = |user: &&User| credentials.token.is_empty() && user.cached_login.get().is_some();
         let Some(user) = self.users.get(&credentials.username).filter(is_cached) else {
@@ -251,7 +253,8 @@ impl Users {
         Some((token.grant.name.as_deref()?, hash))
     }
 
-    /// Returns the hash of the secret and the grant of each unexpired entry with this username.
+    /// Returns a pair for each unexpired entry with this username: the hash of the entry's password or token, and the
+    /// entry's access rights.
     pub(crate) fn entries_named<'u>(&'u self, name: &'u str) -> impl Iterator<Item = (&'u str, &'u Grant)> {
         let user = self
             .users
@@ -317,7 +320,10 @@ impl Users {
         let tables = entry.tables.map(Arc::from);
         if name == WILDCARD_USER {
             if tables.is_some() {
-                return Err("\"tables\" is not allowed for user \"*\"".to_owned());
+                return Err(
+                    "\"tables\" is not allowed for user \"*\"; only named users can be restricted to specific tables"
+                        .to_owned(),
+                );
             }
             self.public_permissions = permissions;
             return Ok(());
@@ -349,7 +355,9 @@ impl Users {
                 ));
             }
             Some(_) if entry.password.is_some() => {
-                return Err(format!("user {name} has both a password and a password_hash"));
+                return Err(format!(
+                    "user {name} has both a password and a password_hash; remove one of the two fields"
+                ));
             }
             Some(hash) => {
                 self.decoy_hash = Some(hash.clone());

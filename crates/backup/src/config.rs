@@ -191,7 +191,9 @@ fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> Co
         path if path.is_empty() => Vec::new(),
         path => EncryptionKey::read_all(&path)?,
     };
-    let sub = fields.object("sub")?.ok_or("`sub` must be an object: {…}")?;
+    let sub = fields
+        .object("sub")?
+        .ok_or("`sub` must be an object that contains the settings of the bucket or directory")?;
     Destination::new(kind, &sub, keys, timeout)
 }
 
@@ -215,7 +217,10 @@ pub async fn check(path: &Path) -> Result<String, Error> {
             let is_backup = service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]);
             match is_backup {
                 true => Ok(format!("{} exists and is readable", config.source.describe())),
-                false => Err(Error::Invalid(format!("{} is not a backup", config.source.describe()))),
+                false => Err(Error::Invalid(format!(
+                    "{} is not a backup: expected a SQLite database or a gzip file",
+                    config.source.describe()
+                ))),
             }
         }
         AnyConfig::Backup(config) => config.destination.check_access().await,
@@ -426,8 +431,12 @@ impl AwsProfile {
     /// Reads this profile's current credentials from the file at `path`, and adds them to `builder`.
     pub fn add_credentials(&self, builder: AmazonS3Builder, path: &Path) -> ConfigResult<AmazonS3Builder> {
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let key = parse_profile(&text, &self.name)
-            .ok_or_else(|| format!("no credentials found for profile {}", self.name))?;
+        let key = parse_profile(&text, &self.name).ok_or_else(|| {
+            format!(
+                "no credentials found for profile {} in the AWS shared credentials file",
+                self.name
+            )
+        })?;
         let builder = builder.with_access_key_id(key.id).with_secret_access_key(key.secret);
         sanitize_header_values(match key.token.is_empty() {
             true => builder,

@@ -166,7 +166,7 @@ pub(crate) fn decrypt(keys: Vec<EncryptionKey>, body: Download) -> Download {
     Box::pin(stream::once(read_header(keys, body)).try_flatten())
 }
 
-/// Checks the start of `body`, and returns the stream of plaintext.
+/// Checks the encryption header at the start of `body` against `keys`, and returns the stream of plaintext.
 async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Download, StorageError> {
     let (mut body, mut start) = (body.fuse(), BytesMut::new());
     let wanted_bytes = if keys.is_empty() { MAGIC.len() } else { HEADER_BYTES_MAX };

@@ -25,7 +25,7 @@ use crate::storage::{
 };
 use crate::{StorageError, root_cause};
 
-/// The default endpoint.
+/// The base URL of Google Cloud Storage, which is used unless another endpoint is configured.
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 
 /// The object metadata key that stores a backup's last log index. rqlite uses the same key.
@@ -328,7 +328,7 @@ struct ResumableDownload {
     pinned_url: Option<String>,
     response: Response,
     offset: u64,
-    /// Number of consecutive attempts to resume the download that have not received any bytes.
+    /// Number of attempts to resume the download since bytes were last received.
     resume_attempts: usize,
 }
 

@@ -7,12 +7,13 @@
 //! ```
 //!
 //! Invariants:
+//!
 //! * Only the leader takes backups, and only if the destination does not already have the current content.
 //! * A database that has never been written to does not replace an existing backup.
 //! * Uploads are atomic: a backup appears under its name completely or not at all.
-//! * Memory use is independent of the database size (D12); see `storage::PARTS_IN_FLIGHT_MAX`.
+//! * Memory use is independent of the database size (invariant D12); see `storage::PARTS_IN_FLIGHT_MAX`.
 //! * If a key is configured, all uploaded database content is encrypted. Object names, timestamps and log indexes are
-//!   not.
+//!   not encrypted.
 //! * Logs and errors never contain keys or the text of a configuration file.
 
 pub mod archive;
@@ -90,7 +91,7 @@ pub enum Error {
 pub(crate) enum StorageError {
     /// The bucket returned an error or could not be reached.
     Bucket { reason: String, is_not_found: bool },
-    /// The object's encryption does not match the configured keys.
+    /// The object cannot be decrypted with the configured keys, or is unencrypted even though a key is configured.
     Encryption { reason: &'static str, is_plaintext: bool },
     /// The data source failed during an upload, e.g. because the database could not be read.
     Copy(String),

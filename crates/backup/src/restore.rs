@@ -133,7 +133,7 @@ impl Restore {
         if !config.continue_on_failure || matches!(error, Error::Encryption { .. }) {
             return Err(error);
         }
-        warn!(%error, "restore failed; starting without a backup because continue_on_failure is set");
+        warn!(%error, "restore failed; starting with an empty database because continue_on_failure is set");
         let initial = InitialDatabase::Empty;
         Ok((!error.is_not_found()).then_some(Self { initial }))
     }
@@ -311,8 +311,8 @@ async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usiz
     Ok((file.map_err(Error::file(what))?, received))
 }
 
-/// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns its result and the number of bytes
-/// received. `what` names the download in an error.
+/// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns the result of `consume` and the number
+/// of bytes received. `what` describes the operation for the error message "could not {what}".
 pub(crate) async fn read_blocking<T: Send + 'static>(
     mut download: Download,
     what: &str,
@@ -404,7 +404,7 @@ fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
     match is_database(&header) {
         true => Ok(()),
         false => Err(Error::Invalid(format!(
-            "{source} is not a SQLite database, either plain or gzipped"
+            "{source} is not a SQLite database or a gzip-compressed SQLite database"
         ))),
     }
 }

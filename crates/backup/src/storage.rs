@@ -56,7 +56,8 @@ pub(crate) const LIST_PAGE_SIZE: usize = 10_000;
 #[derive(Debug)]
 pub(crate) struct Destination {
     storage: Storage,
-    /// The part of the object path before the name. It is empty or ends in `/`, and is always empty for a directory.
+    /// The part of the object path before the backup name, e.g. `backups/` for `backups/db.sqlite`. It is empty or ends
+    /// in `/`. It is always empty if the destination is a local directory.
     prefix: String,
     /// The configured backup name, without a timestamp.
     name: String,
@@ -182,8 +183,9 @@ impl Destination {
         self.keys.iter().any(EncryptionKey::has_secret)
     }
 
-    /// Returns the [`BackupMetadata::revision`] for a backup of `revision`. The tag changes when encryption is enabled,
-    /// so that an existing unencrypted backup does not count as up to date.
+    /// Returns the tag to store in [`BackupMetadata::revision`] for a backup of `revision`, which identifies a version
+    /// of the database content. The tag changes when encryption is enabled, so that an existing unencrypted backup does
+    /// not count as up to date.
     pub fn revision_tag(&self, revision: &Revision) -> String {
         match self.keys.is_empty() {
             true => revision.id.clone(),
@@ -562,7 +564,11 @@ impl ObjectBucket {
         let [index_key, revision] = self.metadata_keys;
         let index = value(index_key).and_then(|index| index.parse().ok());
         Ok(BackupMetadata {
-            index: index.ok_or_else(|| StorageError::from_message(format!("metadata key {index_key} is missing")))?,
+            index: index.ok_or_else(|| {
+                StorageError::from_message(format!(
+                    "metadata key {index_key} is missing or does not contain a log index"
+                ))
+            })?,
             revision: value(revision).map(|revision| revision.to_string()).unwrap_or_default(),
         })
     }
@@ -592,13 +598,15 @@ impl ObjectBucket {
                 // Abort the upload, because orphaned parts are billed. Return the original error even if the abort
                 // fails.
                 if let Err(error) = writer.abort().await {
-                    tracing::warn!(%error, "could not abort multipart upload; its parts remain in the bucket");
+                    tracing::warn!(%error, "could not abort multipart upload; the uploaded parts remain in the bucket and may incur \
+                         storage charges");
                 }
                 return Err(failure);
             }
             (upload.progress)(sent);
         }
-        // `shutdown` completes the upload. If that fails, it also aborts the multipart upload.
+        // Despite its name, `shutdown` is the call that completes the upload. If completing fails, `shutdown` also
+        // aborts the multipart upload.
         let finished = writer.shutdown().await;
         finished.map_err(|error| match error.downcast::<object_store::Error>() {
             Ok(error) => StorageError::from(error),

@@ -406,14 +406,15 @@ fn fail_if_leadership_lost(body: BodyStream, is_leading: impl FnOnce() -> bool +
     let end = stream::once(async move { is_leading() });
     let deposed = || {
         Err(TruncatedBody(
-            "leadership lost; the next leader will take the backup".to_owned(),
+            "this node is no longer the leader; the next leader will take the backup".to_owned(),
         ))
     };
     let end = end.filter_map(move |is_leader| std::future::ready((!is_leader).then(deposed)));
     Box::pin(body.chain(end))
 }
 
-/// Makes `body` fail as soon as the sender of `stop` is dropped.
+/// Converts `body` to a stream that returns an error as soon as the sender of `stop` is dropped, which aborts the
+/// upload.
 pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: ResponseBody) -> BodyStream {
     let body: BodyStream = match body {
         ResponseBody::Complete(bytes) => Box::pin(stream::iter([Ok(bytes)])),

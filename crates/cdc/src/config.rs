@@ -34,11 +34,11 @@ const DEFAULT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 pub struct Config {
     /// Where the JSON documents with row changes are delivered.
     pub endpoint: CdcEndpoint,
-    /// An identifier that is included in each document; may be empty.
+    /// An identifier that is included in each delivered JSON document. It may be empty.
     pub service_id: String,
     /// Whether to deliver only row IDs and omit column values.
     pub row_ids_only: bool,
-    /// Selects tables by name; `None` selects all.
+    /// A regular expression that selects, by name, the tables whose changes are delivered. `None` selects all tables.
     pub table_filter: Option<Regex>,
     /// Maximum number of change groups per document. A change group contains the row changes of one log entry, or part
     /// of them if the entry is large.
@@ -102,7 +102,8 @@ impl Config {
         Ok(config)
     }
 
-    /// As in rqlite, a number or duration that is zero or negative selects the default.
+    /// Builds the configuration from the fields of the JSON file. As in rqlite, a number or duration that is zero or
+    /// negative selects the default.
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
         let positive = |name| {
             let number = fields.field(name, "an integer", Value::as_i64)?;
@@ -164,6 +165,6 @@ fn build_endpoint(fields: &ConfigObject) -> ConfigResult<CdcEndpoint> {
     };
     let (builder, url) = tls.configure_client(url)?;
     let client = builder.redirect(Policy::none()).timeout(timeout).build();
-    let client = client.map_err(|error| format!("could not configure TLS: {error}"))?;
+    let client = client.map_err(|error| format!("could not configure TLS for the webhook: {error}"))?;
     Ok(CdcEndpoint::Webhook { client, url })
 }

@@ -38,7 +38,8 @@ const CAPTURE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before retrying after the captured changes could not be read.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// A document is sent once it reaches this size, even if it has fewer change groups than `max_batch_size`.
+/// Target size of a document. A document is sent once it reaches this size, even if it has fewer change groups than the
+/// `max_batch_size` setting allows.
 const DOCUMENT_BYTES_TARGET: usize = 4 * 1024 * 1024;
 
 /// Delivers a node's captured changes to the configured endpoint.
@@ -47,7 +48,7 @@ pub struct CdcSender {
     view: ChangeView,
     node: Node,
     service: Service,
-    /// When the high watermark was last persisted, and its value.
+    /// The time at which the high watermark was last written to disk, and the log index that was written.
     persisted: (Instant, u64),
     /// Numbers the parts of an entry whose changes are split across several change groups.
     parts: PartCounter,
@@ -76,7 +77,8 @@ enum DeliveryOutcome {
 }
 
 impl Document {
-    /// Appends the changes in `item`. If they do not fit in memory, the document and `parts` are unchanged.
+    /// Appends the changes in `item` to the document. Returns an error, and leaves the document and `parts` unchanged,
+    /// if the changes would exceed the memory limit.
     fn add_changes(&mut self, item: &ChangeItem, view: &ChangeView, parts: &mut PartCounter) -> Result<(), Exhausted> {
         match item {
             ChangeItem::Group(group) => {
@@ -88,7 +90,12 @@ impl Document {
                 *parts = next_parts;
             }
             ChangeItem::Gap { from, to } => {
-                warn!(from, to, "row changes are missing and cannot be delivered");
+                warn!(
+                    from,
+                    to,
+                    "row changes in this range of log indexes are not available on this node; reporting a gap to \
+                     the CDC endpoint"
+                );
                 write_gap(&mut self.json, *from, *to);
                 self.groups += 1;
             }
@@ -166,8 +173,8 @@ impl CdcSender {
         }
     }
 
-    /// Collects changes until a document is full or due. Returns `None` if this node loses leadership, capture is
-    /// disabled, or the node is shutting down.
+    /// Collects changes into a document until the document is full or its deadline (`Document::due`) passes. Returns
+    /// `None` if this node loses leadership, change capture is disabled, or the node is shutting down.
     async fn next_document(&mut self, reader: &mut ChangeReader, stop: &mut watch::Receiver<()>) -> Option<Document> {
         let mut document = self.begin_document(reader.position());
         let mut has_warned = false;
@@ -275,7 +282,9 @@ impl CdcSender {
             if self.config.attempts_max.is_some_and(|limit| attempts >= limit) {
                 warn!(
                     error,
-                    attempts, "dropping row changes because every delivery attempt failed (transmit_max_retries)"
+                    attempts,
+                    "dropping row changes because every delivery attempt failed; to retry for longer, increase \
+                         transmit_max_retries in -cdc-config"
                 );
                 cdc.num_events_tx_failed.fetch_add(1, Relaxed);
                 cdc.dropped_failed_to_send.fetch_add(1, Relaxed);
@@ -304,7 +313,7 @@ impl CdcSender {
         false
     }
 
-    /// Sends a document once.
+    /// Makes a single attempt to deliver a document to the endpoint.
     async fn send_once(&self, document: &Bytes) -> Result<(), String> {
         let CdcEndpoint::Webhook { client, url } = &self.config.endpoint else {
             let mut out = io::stdout().lock();

@@ -24,8 +24,8 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Creates a connection to the `HOST:PORT` at index `first` of `hosts`, modulo their number. `hosts` must not be
-    /// empty.
+    /// Creates a connection that initially uses `hosts[first % hosts.len()]`. Each host has the form `HOST:PORT`, and
+    /// `hosts` must not be empty.
     pub fn new(hosts: &[String], first: usize, credentials: Option<&Credentials>) -> Connection {
         Connection {
             nodes: NodeList::new(hosts, first % hosts.len()),
@@ -39,7 +39,7 @@ impl Connection {
         self.nodes.current
     }
 
-    /// Closes the connection, and sends the next request to the next node.
+    /// Closes the connection and selects the next host, which will receive the next request.
     pub fn fail_over(&mut self) {
         self.sender = None;
         self.nodes.switch_to_next();

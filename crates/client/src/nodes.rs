@@ -31,8 +31,9 @@ const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between two refreshes of the cluster membership by [`NodePool::monitor`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum age of [`NodePool::recent_log_index`]. The index must be recent, because a node rejects a retry if keys that
-/// were stored after that index may already have been evicted.
+/// Maximum age of [`NodePool::recent_log_index`]. A client sends this index with each idempotency key. The index must
+/// be recent, because a node rejects a retry if idempotency keys that were stored after that index may already have
+/// been evicted.
 const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
 const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
@@ -61,8 +62,8 @@ impl NodePool {
         })
     }
 
-    /// Returns a pool that shares the nodes and the selection with this pool, but not the connections. Each async
-    /// runtime needs its own connections. Fails like [`Self::new`].
+    /// Returns a pool that shares the node list and the currently selected node with this pool, but opens its own
+    /// connections. Each async runtime needs its own connections. Returns the same errors as [`Self::new`].
     pub fn with_own_connections(&self) -> Result<NodePool, SettingsError> {
         Ok(NodePool {
             http: self.settings.build_http_client(self.connect_timeout)?,
@@ -112,8 +113,9 @@ impl NodePool {
         self.nodes.send_modify(|nodes| nodes.fail_over_from(host));
     }
 
-    /// Returns a log index that the cluster has reached recently, for use with a new idempotency key. `None` means that
-    /// idempotency keys must not be relied on, because nodes that report no index may not support them.
+    /// Returns a log index that the cluster has reached recently, to send with a new idempotency key. Returns `None` if
+    /// no recent index is known. The caller must then not rely on idempotency keys, because a server that reports no
+    /// index may not support these keys.
     pub fn recent_log_index(&self) -> Option<u64> {
         let (index, fetched_at) = self.nodes.borrow().log_index?;
         (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)
@@ -140,9 +142,11 @@ impl NodePool {
 
     /// Replaces the discovered nodes with the voters in `members`.
     ///
-    /// Read replicas are excluded, because they would forward most requests to the leader anyway. So are nodes with
-    /// another URL scheme, so that nothing is sent in plaintext if TLS is configured. Nothing is discovered behind a URL
-    /// prefix, where a reverse proxy chooses the node, or in a single-node cluster, whose node is already known.
+    /// Read replicas are excluded, because they would forward most requests to the leader anyway. Nodes with another
+    /// URL scheme are also excluded, so that nothing is sent in plaintext if TLS is configured.
+    ///
+    /// No nodes are added if a URL prefix is configured, because a reverse proxy then chooses the node. None are added
+    /// for a single-node cluster either, because its only node is already known.
     pub fn set_members(&self, members: &[Member]) {
         let endpoints = &self.settings.endpoints;
         let scheme = format!("{}://", endpoints.scheme.name());
@@ -166,7 +170,8 @@ impl NodePool {
         let _ = self.nodes.subscribe().wait_for(should_fail_over).await;
     }
 
-    /// Waits until [`Self::monitor`] has checked every node once, and has tried to discover the others.
+    /// Waits until [`Self::monitor`] has checked the health of every configured node once, and has tried to discover
+    /// the other members of the cluster.
     pub async fn wait_until_initialized(&self) {
         let _ = self.nodes.subscribe().wait_for(|nodes| nodes.is_initialized).await;
     }
@@ -180,7 +185,9 @@ impl NodePool {
             if Instant::now() >= next_discovery
                 && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await
             {
-                // An unreachable voter is listed without a URL. If it has never been seen, try again in the next round.
+                // An unreachable voter is listed without a URL. If that voter's host is not known from an earlier
+                // refresh, repeat the discovery after the next health check instead of waiting for
+                // `DISCOVERY_INTERVAL`.
                 let is_known = |member: &Member| self.nodes.borrow().voter_hosts.contains_key(&member.id);
                 if members
                     .iter()
@@ -210,7 +217,8 @@ impl NodePool {
         let scheme = format!("{}://", self.settings.endpoints.scheme.name());
         let urls = members.iter().map(|member| &member.api_addr);
         let ignored = urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme));
-        let ignored = ignored.map(|url| format!("ignoring {url} because only {scheme} URLs are used"));
+        let ignored =
+            ignored.map(|url| format!("ignoring {url} because this client is configured to use only {scheme} URLs"));
         let outcome = match self.recent_log_index() {
             Some(_) => format!("known nodes: {}", self.hosts().join(", ")),
             None => NO_LOG_INDEX_WARNING.to_owned(),
@@ -267,7 +275,7 @@ struct Node {
 
 /// The nodes in failover order, and their health.
 pub(crate) struct NodeList {
-    /// Never empty.
+    /// All known nodes, in failover order. The list is never empty.
     all: Vec<Node>,
     /// Index in `all` of the node that receives requests.
     pub current: usize,
@@ -310,8 +318,8 @@ impl NodeList {
         }
     }
 
-    /// Switches to the next node in the list that is ready. If there is none, switches to the next node that at least
-    /// responds, because it may be about to elect a leader.
+    /// Switches to the next node in the list that is ready. If no node is ready, switches to the next node whose health
+    /// check did not time out, because that node may become ready once a leader has been elected.
     pub fn switch_to_next(&mut self) {
         let count = self.all.len();
         let others = (1..count).map(|step| (self.current + step) % count);
@@ -326,8 +334,8 @@ impl NodeList {
         ready.map(|ready| self.current = ready).is_some()
     }
 
-    /// Replaces the nodes with the `configured` hosts and the `voters`, each a node ID and its host. Preserves the
-    /// selection and the health of the nodes that remain.
+    /// Replaces the node list with the `configured` hosts and the `voters`. Each voter is a pair of a node ID and its
+    /// host. Nodes that remain in the list keep their health, and the current node stays selected if it remains.
     fn set_voters<'v>(&mut self, configured: &[String], voters: impl Iterator<Item = (&'v str, Option<&'v str>)>) {
         let mut before = std::mem::take(&mut self.voter_hosts);
         let mut hosts = configured.to_vec();

@@ -3,8 +3,8 @@
 //! Invariants:
 //!
 //! * A write that may have been applied is resent only with an idempotency key (invariant D9).
-//! * A request may be what crashed its node. It is therefore executed by at most two nodes that fail before they
-//!   respond, so that it cannot take down one node after another.
+//! * A request is not executed again after two attempts in which a node failed before it responded. The request itself
+//!   may have caused those crashes, and further attempts could take down one node after another.
 
 use std::time::{Duration, Instant};
 
@@ -18,16 +18,18 @@ const BACKOFF_MIN: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 /// Minimum delay after [`AttemptFailure::Lost`]. The other nodes need a moment to notice that the leader has crashed.
-/// Until then, they would forward the request to it, and the same crash would count twice.
+/// Until then, they would forward the retry to the crashed leader, and one crash would count twice toward
+/// [`LOST_ATTEMPTS_MAX`].
 const LOST_BACKOFF_MIN: Duration = Duration::from_millis(100);
 
-/// Number of lost attempts after which a request is no longer executed.
+/// A request is not executed again after this many attempts have failed with [`AttemptFailure::Lost`].
 const LOST_ATTEMPTS_MAX: u32 = 2;
 
 /// Why a request received no complete response.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum TransportError {
-    /// The connection could not be established, so the request was not sent. The message starts with the node's address.
+    /// The connection could not be established, so the request was not sent. The message starts with the node's
+    /// address.
     #[error("{0}")]
     Connect(String),
     /// The connection was lost, so the request may have taken effect.
@@ -35,7 +37,8 @@ pub enum TransportError {
     ConnectionLost(String),
 }
 
-/// The message omits the URL, because its query string may contain SQL or a ticket.
+/// Converts a reqwest error. The message omits the URL, because the query string may contain SQL or an authentication
+/// ticket.
 impl From<reqwest::Error> for TransportError {
     fn from(error: reqwest::Error) -> TransportError {
         let host = error.url().map(|url| format!("{}: ", url.authority()));
@@ -64,10 +67,12 @@ pub enum AttemptFailure {
 pub enum RetryPolicy {
     /// Repeating the request is harmless, e.g. because it does not change any data.
     Always,
-    /// The request has an idempotency key that someone else may still want to retry with.
+    /// The request has an idempotency key that this process does not own, e.g. a key that a client of the proxy chose.
+    /// The key's owner may still retry the request.
     WithIdempotencyKey,
-    /// The request has an idempotency key that only this process uses. Once the request must no longer be executed, it
-    /// can still be sent to [resolve](Retry::must_only_resolve) its outcome.
+    /// The request has an idempotency key that only this process uses. After too many lost attempts, the request is no
+    /// longer executed, but it can still be sent to look up the outcome of those attempts; see
+    /// [`Retry::must_only_resolve`].
     WithPrivateKey,
     /// A retry is safe only if all earlier attempts definitely had no effect.
     IfNoEffect,
@@ -85,7 +90,8 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Allows retries for `timeout` after the first failure.
+    /// Creates the retry state for a new request. Retries are allowed until `timeout` has elapsed since the first
+    /// failure.
     pub fn new(policy: RetryPolicy, timeout: Duration) -> Retry {
         Retry {
             policy,
@@ -97,7 +103,8 @@ impl Retry {
         }
     }
 
-    /// Records a failed attempt. Returns the delay before the next attempt, or `None` if there must be none.
+    /// Records a failed attempt. Returns the delay before the next attempt, or `None` if a retry would be unsafe or
+    /// would start after the timeout.
     pub fn next_delay(&mut self, failure: AttemptFailure) -> Option<Duration> {
         self.is_outcome_unknown |= failure != AttemptFailure::NoEffect;
         let mut delay = self.backoff.next_delay();

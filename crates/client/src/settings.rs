@@ -52,14 +52,15 @@ impl Credentials {
     }
 }
 
-/// Omits the secret.
+/// Formats the credentials without revealing the password or token.
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str("Credentials")
     }
 }
 
-/// A certificate, a key or a proxy variable is unusable. The message names the file or variable.
+/// An error caused by an invalid or unreadable certificate, private key or proxy environment variable. The message
+/// names the file or variable.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct SettingsError(String);
@@ -119,7 +120,7 @@ impl Endpoints {
         let (scheme, rest) = text.split_once("//").unwrap_or(("", text));
         let scheme = match scheme {
             "" => Scheme::Http,
-            scheme => Scheme::parse(scheme.trim_end_matches(':')).ok_or("the scheme must be http or https")?,
+            scheme => Scheme::parse(scheme.trim_end_matches(':')).ok_or("the URL scheme must be http or https")?,
         };
         let (host, port) = split_host_port(rest.trim_end_matches('/'))?;
         if host.is_empty() {
@@ -189,11 +190,12 @@ pub struct ClientTlsOptions {
 }
 
 impl ClientSettings {
-    /// Builds an HTTP client with the TLS settings. The client does not send the credentials by itself.
+    /// Builds an HTTP client with the TLS settings. The client does not include the credentials, so the caller must add
+    /// them to each request.
     ///
     /// # Errors
     ///
-    /// Fails if a certificate, a key or a proxy variable is unusable.
+    /// Fails if a certificate, a private key or a proxy environment variable is invalid or cannot be read.
     pub(crate) fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
         let builder = self.tls.create_client_builder(self.endpoints.scheme)?;
         let built = builder.connect_timeout(connect_timeout).build();

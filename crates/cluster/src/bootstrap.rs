@@ -203,7 +203,8 @@ impl Bootstrap {
         result.map_err(|why| self.reserved_error(why))
     }
 
-    /// Records that the join definitely failed, so that this node may grant reservations again. Blocks on an fsync.
+    /// Records that the join definitely failed, so that this node may grant reservations again. Blocks until the
+    /// reservation file has been fsynced.
     pub fn record_join_failed(&self) -> Result<(), Error> {
         let mut reservation = self.lock_reservation();
         if !reservation.record().joining {
@@ -239,8 +240,8 @@ impl Bootstrap {
         Ok(node.initialize(vec![self.me.clone()]).await?)
     }
 
-    /// Initializes the cluster for `attempt`, which this node coordinates and for which all voters are reserved.
-    /// Returns false if the attempt has been abandoned.
+    /// Initializes the cluster for `attempt`. This node must be the attempt's coordinator, and every voter must have
+    /// granted its reservation. Returns false if the attempt has been abandoned.
     pub async fn initialize(&self, node: &Node, attempt: &BootstrapAttempt) -> Result<bool, Error> {
         if !self.lock_reservation().begin_initialize(attempt) {
             return Ok(false);
@@ -283,11 +284,12 @@ impl Bootstrap {
             self.check_abandoned(&existing, rival).await?;
             released = Some(existing);
         }
-        Err("the node's bootstrap reservation changed concurrently".to_owned())
+        Err("the node's bootstrap reservation was changed by a concurrent request".to_owned())
     }
 
-    /// Checks that `existing`, another coordinator's attempt, can no longer succeed. The check is a release request,
-    /// which also gives that coordinator the chance to abandon its attempt in favor of the coordinator `rival`.
+    /// Checks that `existing`, another coordinator's attempt, can no longer succeed. To find out, sends a
+    /// [`ReleaseRequest`] to that coordinator. The request also lets that coordinator abandon its attempt in favor of
+    /// the competing coordinator whose incarnation is `rival`.
     async fn check_abandoned(&self, existing: &BootstrapAttempt, rival: u64) -> Result<(), String> {
         let Some(coordinator) = existing.voters.iter().find(|voter| voter.id == existing.coordinator) else {
             return Err("bootstrap reservation does not identify a coordinator".to_owned());
@@ -382,8 +384,9 @@ impl Bootstrap {
     }
 }
 
-/// The number of rounds of the cluster search for which an announcement stays valid. A node that has not repeated its
-/// announcement within this many rounds is considered gone. A round lasts one to two seconds.
+/// How long a node's announcement that it is waiting to bootstrap stays valid, in rounds of the cluster search (see
+/// [`crate::search`]). A node that has not repeated its announcement within this many rounds is considered gone. A
+/// round lasts one to two seconds.
 pub const ANNOUNCEMENT_LIFETIME_ROUNDS: u64 = 8;
 
 /// The coordinator's side of the bootstrap protocol.
@@ -438,7 +441,7 @@ impl ActiveAttempt {
 /// An input to [`Coordinator::step`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BootstrapEvent {
-    /// A node announced itself.
+    /// A node announced that it is waiting to bootstrap a cluster.
     Announced(Peer),
     /// A new round of the cluster search started.
     Round {
@@ -510,7 +513,7 @@ impl Coordinator {
         self.expect.max(target_count / 2 + 1)
     }
 
-    /// Returns the number of nodes that announced themselves, including this node.
+    /// Returns the number of nodes that have announced that they are waiting to bootstrap, including this node.
     pub fn announcement_count(&self) -> usize {
         self.announcements.len()
     }
@@ -676,12 +679,13 @@ pub enum ReservationDecision {
     /// Undecided. The node is reserved for the contained attempt, so the caller must first check whether that attempt
     /// can still succeed.
     CheckExisting(BootstrapAttempt),
-    /// Rejected for this reason.
+    /// Not allowed. Contains the reason.
     Reject(String),
 }
 
 impl BootstrapReservation {
-    /// Restores the state of incarnation `me` from its last durable record.
+    /// Restores the reservation state from `record`, the last record that was written to disk. `me` is this node's
+    /// incarnation (the random ID of its data directory).
     pub fn new(me: NodeId, record: ReservationRecord) -> Self {
         Self {
             me,
@@ -724,7 +728,7 @@ impl BootstrapReservation {
             return reject_decision("could not write bootstrap reservation file");
         }
         if initialized {
-            return reject_decision("already part of a cluster");
+            return reject_decision("the node is already part of a cluster");
         }
         if self.record.joining {
             return reject_decision("joining a cluster");
@@ -805,8 +809,8 @@ impl BootstrapReservation {
         self.initializing = false;
     }
 
-    /// Decides whether this node may drop its reservation, if it has one. `joining` is the new value of
-    /// [`ReservationRecord::joining`].
+    /// Decides whether this node may give up its reservation, if it has one, in order to join a cluster or form a
+    /// single-node cluster. `joining` is the new value of [`ReservationRecord::joining`].
     fn decide_withdrawal(&self, released: Option<&BootstrapAttempt>, joining: bool) -> ReservationDecision {
         if self.write_failed {
             return reject_decision("could not write bootstrap reservation file");
@@ -844,19 +848,22 @@ impl BootstrapReservation {
 
     fn validation_error(&self, attempt: &BootstrapAttempt) -> Option<String> {
         if attempt.voters.iter().map(|voter| voter.id).min() != Some(attempt.coordinator) {
-            return Some("invalid voter set: the coordinator is not the voter with the lowest incarnation".to_owned());
+            return Some(
+                "invalid bootstrap attempt: the coordinator is not the voter with the lowest data directory ID"
+                    .to_owned(),
+            );
         }
         let is_listed = attempt.voters.iter().any(|voter| voter.id == self.me.0);
         if !is_listed {
             return Some(format!(
-                "voter set does not include this node's incarnation {}",
+                "invalid bootstrap attempt: its voters do not include this node (data directory ID {})",
                 self.me
             ));
         }
         let reused = attempt.coordinator == self.me.0
             && attempt.number <= self.record.last_attempt_number
             && self.record.reservation.as_ref() != Some(attempt);
-        reused.then(|| "bootstrap attempt number was already used".to_owned())
+        reused.then(|| "invalid bootstrap attempt: the coordinator has already used this attempt number".to_owned())
     }
 }
 

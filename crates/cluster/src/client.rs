@@ -126,7 +126,8 @@ impl PeerClient {
                 other => return Err(unexpected_response_error(&address, other).into()),
             }
         }
-        let message = format!("redirected more than {REDIRECTS_MAX} times");
+        let message =
+            format!("join request was redirected more than {REDIRECTS_MAX} times without reaching the leader");
         Err(PeerError::Rejected { address, message }.into())
     }
 
@@ -164,7 +165,8 @@ impl PeerClient {
         self.call_admission(&peer.address, request, timeout).await
     }
 
-    /// Sends a request on the admission channel whose successful response has no content.
+    /// Sends a request on the admission channel, which is open to nodes that are not cluster members yet. A successful
+    /// response has no content.
     async fn call_admission(&self, address: &str, kind: PeerRequestKind, timeout: Duration) -> Result<(), PeerError> {
         match self.call_idempotent(address, Channel::Admission, kind, timeout).await? {
             PeerResponseKind::Done(_) => Ok(()),
@@ -188,8 +190,8 @@ impl PeerClient {
         }
     }
 
-    /// Sends a request on this node's own behalf. Such requests are idempotent, so the request is retried once if a
-    /// reused connection turns out to be broken.
+    /// Sends a request that originates from this node, as opposed to a forwarded client operation. Such requests are
+    /// idempotent, so the request is retried once if a reused connection turns out to be broken.
     async fn call_idempotent(
         &self,
         address: &str,
@@ -520,7 +522,7 @@ struct PendingRequests {
 
 #[derive(Debug)]
 enum Waiter {
-    /// No frame has arrived yet.
+    /// The request is waiting for the first frame of its response.
     FirstFrame(oneshot::Sender<ResponseStart>),
     /// The first frame ([`ResponseHead`]) has arrived, and more fragments follow.
     Fragments(mpsc::Sender<PeerResponseKind>),
@@ -546,7 +548,8 @@ pub struct PendingCall {
 }
 
 impl MultiplexedConnection {
-    /// Wraps `duplex` and spawns the task that dispatches its responses.
+    /// Creates a multiplexed connection over the frame channels in `duplex`, and spawns the task that dispatches
+    /// incoming responses to their requests.
     pub fn new(duplex: Duplex) -> Arc<Self> {
         let pending = Arc::new(PendingRequests {
             requests: Mutex::new(Some(HashMap::new())),
@@ -603,7 +606,7 @@ impl PendingCall {
     }
 
     /// Abandons a request that timed out. If the connection received no frames at all while the request waited, the
-    /// connection is marked as stale.
+    /// connection may be dead, so it is marked as stale and accepts no new requests.
     pub fn abandon_after_timeout(self) {
         if self.connection.pending.frames_received.load(Ordering::Relaxed) == self.frames_received {
             self.connection.is_stale.store(true, Ordering::Relaxed);
@@ -677,7 +680,9 @@ impl ChunkReassembler {
         let (mut chunk, mut memory) = (fragment.bytes.to_vec(), Reservation::new(Share::Results));
         loop {
             let Some(fragment) = self.next_fragment().await? else {
-                return Err(TruncatedBody("response ended in the middle of a chunk".to_owned()));
+                return Err(TruncatedBody(
+                    "incomplete response from leader: the last chunk of data is truncated".to_owned(),
+                ));
             };
             memory
                 .try_resize(chunk.len() + fragment.bytes.len())
@@ -790,7 +795,10 @@ async fn dispatch_responses(
                 }
             }
             DispatchResult::WindowExceeded => {
-                debug!(id, "peer exceeded the flow control window");
+                debug!(
+                    id,
+                    "closing connection because the peer exceeded the flow control window"
+                );
                 break;
             }
         }

@@ -36,7 +36,8 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct JoinOptions {
     /// Inter-node addresses of nodes that may know the leader.
     pub targets: Vec<String>,
-    /// How many times to try the whole list of addresses before giving up. Each try is called a pass.
+    /// How many times to try the whole list of addresses before giving up. One iteration over the list is called a
+    /// pass.
     pub passes: u32,
     /// Delay between passes.
     pub interval: Duration,
@@ -148,8 +149,8 @@ pub fn is_single_node(node: &Node) -> bool {
     node.is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
 }
 
-/// Returns a message that explains why a node may not find a leader after its address changed. `former` is the member
-/// that previously used the node's data directory, with its old address.
+/// Returns a message that explains why a node may not find a leader after its address changed. `former` is the
+/// identity, including the old address, under which the node's data directory was last a cluster member.
 pub(crate) fn address_change_reason(former: &Peer) -> String {
     format!(
         "the data directory belonged to {former}, and a leader must admit the node at its new address; if most \
@@ -239,7 +240,7 @@ pub enum JoinOutcome {
     Redirect(Peer),
     /// No leader is known.
     NoLeader,
-    /// The join was rejected for this reason.
+    /// The join was rejected. Contains the reason.
     Rejected(String),
 }
 

@@ -56,7 +56,7 @@ pub use crate::server::{PeerServer, RpcCounters};
 #[cfg(test)]
 mod tests;
 
-/// Timeout for a describe request, which returns whether another node belongs to a cluster and knows a leader.
+/// Timeout for a describe request, which queries whether another node belongs to a cluster and knows a leader.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Brings a node into its cluster at startup. The same command line works for the first start, for restarts, and for
@@ -76,7 +76,7 @@ pub struct Formation {
     pub bootstrap: Arc<Bootstrap>,
     /// Sends requests to the other nodes.
     pub client: PeerClient,
-    /// The node's service, through which the reason why this node is still waiting for a cluster is reported.
+    /// The node's service layer. While the node is waiting for a cluster, the reason is reported to this service.
     pub service: Service,
     /// Provides jitter, so that nodes that started together do not retry in lockstep.
     pub random: Arc<dyn Random>,
@@ -223,7 +223,8 @@ pub enum Error {
     /// A read replica was started without `-join` or discovery, so it has no cluster to join.
     #[error("a read replica cannot form a cluster; use -join or -disco-mode to join an existing cluster")]
     ReplicaWithoutCluster,
-    /// The data directory belongs to a member that had a different address. Contains that member.
+    /// This node's address has changed since its data directory was last used. Contains the member as it was recorded,
+    /// with the old address.
     #[error(
         "this data directory belongs to node {} at {}; start the node at that address, or use -join if the node has \
          moved permanently",

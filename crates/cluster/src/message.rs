@@ -127,10 +127,12 @@ pub struct NotifyRequest {
     pub expect: u64,
 }
 
-/// One coordinator's attempt to form a cluster from a set of initial voters.
+/// One attempt to form a cluster from a set of initial voters. One of the voters coordinates the attempt; see
+/// [`crate::bootstrap`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct BootstrapAttempt {
-    /// The coordinator's incarnation, which is the smallest in `voters`. Only this node may initialize the cluster.
+    /// The coordinator's incarnation (the random ID of its data directory), which is the smallest incarnation in
+    /// `voters`. Only the coordinator may initialize the cluster.
     #[prost(fixed64, tag = "1")]
     pub coordinator: u64,
     /// The attempt's sequence number. Each coordinator numbers its attempts from 1 and never reuses a number.
@@ -153,8 +155,8 @@ pub struct ReleaseRequest {
     /// The attempt's sequence number.
     #[prost(uint64, tag = "2")]
     pub attempt_number: u64,
-    /// The incarnation of the coordinator whose competing attempt needs the sender's reservation. 0 if the sender
-    /// instead wants to join an existing cluster or form a single-node cluster.
+    /// The incarnation of the coordinator of a competing attempt, for which the sender wants to grant a reservation.
+    /// The value is 0 if the sender instead wants to join an existing cluster or form a single-node cluster.
     #[prost(fixed64, tag = "3")]
     pub rival: u64,
 }
@@ -210,8 +212,8 @@ pub enum PeerResponseKind {
     /// if none is known.
     #[prost(message, tag = "13")]
     NotLeader(PeerRecord),
-    /// The node that requested the join is allowed to join. Contains the cluster secret. The membership has not changed
-    /// yet.
+    /// The first request of a join passed validation. Contains the cluster secret, which the joining node needs for its
+    /// second request. The membership has not changed yet.
     #[prost(message, tag = "14")]
     Admitted(SecretRecord),
 }

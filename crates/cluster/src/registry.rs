@@ -33,7 +33,7 @@ use crate::{Error, Formation};
 /// Maximum delay between reads of the leader key while a node is searching for its cluster.
 pub const KEY_READ_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// How often the leader rewrites the leader key.
+/// How often the leader rewrites the leader key, i.e. the key in Consul or etcd that identifies the leader.
 pub const KEY_WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long a restarted member waits for a leader to contact it before it reads the leader key instead.
@@ -58,7 +58,7 @@ pub struct LeaderRecord {
     /// The leader's inter-node address.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub addr: String,
-    /// The leader's incarnation, or empty if another program wrote the key.
+    /// The leader's incarnation (the random ID of its data directory), or empty if another program wrote the key.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub incarnation: String,
     /// True if the node is about to form the cluster and is not the leader yet.
@@ -66,9 +66,10 @@ pub struct LeaderRecord {
     pub is_forming: bool,
 }
 
-/// The leader key in Consul or etcd.
+/// Provides access to the key in Consul or etcd that identifies the cluster's leader.
 pub trait Registry: Send + Sync + 'static {
-    /// Returns the key's location for use in messages, e.g. `key K in Consul at A`.
+    /// Returns a description of the key's location for use in messages, in the form `key <name> in Consul at
+    /// <address>`.
     fn location(&self) -> String;
 
     /// Reads the key. Returns `None` if it does not exist.

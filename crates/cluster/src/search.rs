@@ -33,8 +33,8 @@ use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
 use crate::{DESCRIBE_TIMEOUT, Error, Formation, PeerClient};
 
-/// Timeout for notify and reservation requests. The timeout leaves the target enough time to query other nodes before
-/// it responds.
+/// Timeout for bootstrap announcements and reservation requests. The timeout leaves the receiving node enough time to
+/// query other nodes before it responds.
 const BOOTSTRAP_RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often to check for a leader while sleeping between rounds.
@@ -42,7 +42,7 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One node's search for its cluster.
 pub struct ClusterSearch<'a> {
-    /// The node and the components that it needs to form a cluster.
+    /// The local node, and the components that it needs to form or join a cluster.
     pub formation: &'a Formation,
     /// Provides the other nodes' addresses.
     pub targets: Arc<dyn TargetSource>,
@@ -65,7 +65,8 @@ impl TargetSource for Vec<String> {
 /// The result of trying to join through every target.
 enum JoinRound {
     Joined,
-    /// No join succeeded. Contains the reasons, which are empty if every target responded but none knew a leader.
+    /// No join succeeded. Contains the error messages. The list is empty if every target responded but none knew a
+    /// leader.
     Failed(Vec<String>),
 }
 
@@ -110,7 +111,7 @@ impl ClusterSearch<'_> {
     /// Describes this node's progress in joining or forming a cluster.
     fn describe_progress(&self, looked_up: &io::Result<Vec<String>>) -> String {
         match looked_up {
-            Err(error) => format!("could not look up nodes: {error}"),
+            Err(error) => format!("could not look up the addresses of other nodes: {error}"),
             Ok(targets) if targets.is_empty() => "no node addresses are known yet".to_owned(),
             Ok(_) if self.formation.node.is_initialized() => match self.formation.node.former_member() {
                 Some(former) => join::address_change_reason(former),
@@ -359,7 +360,8 @@ async fn describe_voter(service: &Service, voter: ClusterMember) -> (Peer, Descr
     (voter.peer, result.ok())
 }
 
-/// Returns a message that this node was removed, if `other` has a leader but does not list `me` as a member.
+/// Returns a message stating that this node (`me`) was removed from its cluster, if the node described by `other` has a
+/// leader but does not list `me` as a member.
 fn removal_reason(other: &NodeDescription, me: &Peer) -> Option<String> {
     let leader = Peer::from(other.leader.as_ref()?);
     let is_removed = !other.members.is_empty() && !other.members.contains(&me.id.0);

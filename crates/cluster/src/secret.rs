@@ -74,7 +74,7 @@ impl SecretFile {
         let path = dir.join(FILE_NAME);
         let record: Option<SecretRecord> = match SECRET_FILE_FORMAT.read(&path) {
             Err(statefile::Error::Corrupt { path, what }) => {
-                warn!(path = %path.display(), what, "could not read cluster secret");
+                warn!(path = %path.display(), what, "cluster secret file is corrupt; treating it as missing");
                 None
             }
             read => read?,

@@ -63,7 +63,7 @@ pub struct PeerServer {
 
 /// The server side of a connection.
 struct Connection {
-    /// True on the admission channel, where the peer may not be a cluster member.
+    /// True if the connection uses the admission channel, which is open to nodes that are not cluster members yet.
     is_unauthenticated: bool,
     tx: mpsc::Sender<Bytes>,
     /// The flow control and cancellation state of each response that may be streamed, keyed by request ID.
@@ -122,7 +122,7 @@ impl PeerServer {
                         Some(PeerRequestKind::WindowUpdate(frames)) => connection.extend_window(request.id, frames),
                         Some(PeerRequestKind::Cancel(_)) => connection.cancel(request.id),
                         _ if running.len() >= REQUESTS_PER_CONNECTION_MAX => {
-                            let busy = Error::new(FailureKind::Busy, "too many concurrent requests from one node");
+                            let busy = Error::new(FailureKind::Busy, "too many concurrent requests from one node to another; retry later");
                             connection.send(request.id, PeerResponseKind::Failed(busy)).await;
                         }
                         kind => running.push(self.handle_request(&connection, request.id, (kind, request.credentials), from)),
@@ -227,11 +227,15 @@ impl PeerServer {
             if let Some(Ok(result)) = task.join_next().await {
                 connection.send_result(id, result).await;
             } else {
-                let error = Error::new(FailureKind::Unknown, "the forwarded operation was aborted unexpectedly");
+                let error = Error::new(
+                    FailureKind::Unknown,
+                    "the request was aborted unexpectedly on the node that it was forwarded to; its outcome is \
+                     unknown",
+                );
                 connection.send(id, PeerResponseKind::Failed(error)).await;
             }
         };
-        // Dropping the operation cancels it.
+        // If the peer cancels the request, `select!` drops the operation's future, which stops the operation.
         tokio::select! {
             () = respond => {}
             () = control.canceled.notified() => {}
@@ -408,8 +412,8 @@ impl Connection {
     }
 }
 
-/// Encodes a reply. The returned buffer counts toward [`Share::Results`] until it is dropped, which happens
-/// once it has been sent.
+/// Encodes a reply. The returned buffer counts toward the memory limit for results ([`Share::Results`]) until the
+/// buffer has been sent and dropped.
 #[expect(
     clippy::needless_pass_by_value,
     reason = "the reply must be freed as soon as it is encoded"
@@ -528,7 +532,8 @@ pub struct RpcCounters {
     pub remove_node_req: AtomicU64,
     /// Bootstrap announcements received.
     pub notify_req: AtomicU64,
-    /// Join requests received on the admission channel. The authenticated second request of a join is not counted.
+    /// Join requests received. A join consists of an unauthenticated request followed by an authenticated request, and
+    /// only the first is counted.
     pub join_req: AtomicU64,
     /// Forwarded leadership transfers received.
     pub stepdown_req: AtomicU64,

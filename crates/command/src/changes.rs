@@ -94,8 +94,8 @@ pub enum ChangeKind {
     Schema = 3,
     /// The preceding schema change altered, renamed or dropped this table. The change has no values.
     Redefined = 4,
-    /// The preceding schema change gave this name to a table whose rows were reported under another name. The change
-    /// has no values.
+    /// The preceding schema change renamed a table to this name, so earlier changes to the same rows were reported
+    /// under the old name. The change has no values.
     Renamed = 5,
 }
 

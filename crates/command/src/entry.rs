@@ -23,8 +23,9 @@ pub struct Command {
     /// The action to apply. `None` is a no-op entry, which a `strong` read commits to confirm leadership.
     #[prost(oneof = "CommandAction", tags = "2, 4, 5, 6, 7, 8, 9, 10")]
     pub action: Option<CommandAction>,
-    /// The log position for which the leader executed the command before proposing it. At any other position, the
-    /// command would run on a state that it was not tested on, so its entry has no effect. `None` is valid everywhere.
+    /// The log position that the leader expected this command to get when it executed the command before proposing it.
+    /// If the entry is appended at any other position, it has no effect, because the database state may differ from the
+    /// state in which the leader executed it. If this field is `None`, the command takes effect at any position.
     #[prost(message, optional, tag = "11")]
     pub executed_at: Option<Position>,
     /// Whether the command or any of its statements returned an error when the leader executed it. Only listings of the
@@ -34,7 +35,7 @@ pub struct Command {
 }
 
 impl Command {
-    /// Creates a command of this release's version.
+    /// Creates a command with the current format version, [`VERSION`].
     pub fn new(action: Option<CommandAction>) -> Self {
         Self {
             version: VERSION,
@@ -156,7 +157,7 @@ pub enum CommandAction {
     /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "6")]
     Load(LoadEntry),
-    /// Makes every replica hash its database content at this log index, so that a consistency check can compare the
+    /// Makes every node hash its database content at this log index, so that a consistency check can compare the
     /// hashes. Does not modify the database.
     #[prost(message, tag = "7")]
     Verify(VerifyEntry),
@@ -250,7 +251,8 @@ pub struct AbortTransaction {
     /// The idempotency key of the transaction's COMMIT.
     #[prost(message, optional, tag = "1")]
     pub key: Option<IdempotencyKey>,
-    /// If not empty, replaces the message of the stored reply, which any later entry with the same key receives.
+    /// A custom error message for the abort. If not empty, it replaces the message in the reply that is stored for the
+    /// idempotency key. Any later entry with the same key receives that reply.
     #[prost(string, tag = "2")]
     pub note: String,
 }
@@ -331,7 +333,8 @@ pub struct SettingsChange {
     /// Whether row changes are captured.
     #[prost(bool, optional, tag = "4")]
     pub captures_changes: Option<bool>,
-    /// Whether change feed consumers must rebuild their copies at this entry. This does not change a stored setting.
+    /// Whether change feed consumers must discard and rebuild their copies of the data when they reach this entry.
+    /// Unlike the other fields, this field does not change a stored setting.
     #[prost(bool, tag = "5")]
     pub resets_change_feed: bool,
 }
@@ -360,7 +363,8 @@ pub struct ExtensionId {
 /// change them.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ClusterSettings {
-    /// Whether foreign keys are enforced (`-fk`). Always encoded, because empty settings mean "not initialized".
+    /// Whether foreign keys are enforced (`-fk`). This field is encoded even if it is false, so that the encoded
+    /// settings are never empty. An empty encoding means that the settings have not been initialized.
     #[prost(bool, required, tag = "1")]
     pub foreign_keys: bool,
     /// The extensions that every connection loads, sorted by name.

@@ -1,8 +1,8 @@
 //! The error of a SQL statement, with SQLite's result code.
 //!
-//! The code travels with the message from SQLite to the client, so nothing in between has to interpret the text. For
-//! example, `RAISE(ABORT, 'no such account')` is `SQLITE_CONSTRAINT_TRIGGER`, although its message looks like a missing
-//! table.
+//! The result code is sent to the client together with the message, so no layer has to parse the message to classify
+//! the error. For example, `RAISE(ABORT, 'no such account')` has the code `SQLITE_CONSTRAINT_TRIGGER`, although its
+//! message resembles the error for a missing table.
 //!
 //! Source: <https://sqlite.org/rescode.html>
 
@@ -131,8 +131,8 @@ impl fmt::Display for SqlError {
 
 impl std::error::Error for SqlError {}
 
-/// Returns the name of a result code, such as `SQLITE_CONSTRAINT_UNIQUE`. An extended code that no statement can cause
-/// has the name of its primary code, and an unknown code is `SQLITE_ERROR`.
+/// Returns the name of a result code, such as `SQLITE_CONSTRAINT_UNIQUE`. For an extended code that is not in
+/// `EXTENDED_CODE_NAMES`, returns the name of its primary code. For an unknown code, returns `SQLITE_ERROR`.
 pub fn code_name(code: i32) -> &'static str {
     let extended = EXTENDED_CODE_NAMES.iter().find(|(known, _)| *known == code);
     let primary = PRIMARY_CODE_NAMES.get((code & 0xff) as usize);

@@ -39,7 +39,8 @@ pub struct WriteRequest {
     /// Whether the statements may access the tables in which `quorlite run` stores application files.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
-    /// The settings and counters of the client's session. If absent, the write uses the cluster's.
+    /// The settings and counters of the client's session. If absent, the write uses the cluster-wide settings and
+    /// counters.
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
 }
@@ -80,18 +81,21 @@ pub struct SessionContext {
     /// The settings that the session has changed with a PRAGMA, with one bit for each `sql::Setting`.
     #[prost(uint32, tag = "2")]
     pub overridden_settings: u32,
-    /// The values of the overridden settings.
+    /// The values of the overridden settings, with the same bit layout as `overridden_settings`. A set bit means that
+    /// the setting is on.
     #[prost(uint32, tag = "3")]
     pub enabled_settings: u32,
 }
 
 impl SessionContext {
-    /// Returns the session's value of the setting with this bit, or `None` if the cluster's default applies.
+    /// Returns whether the session has turned a setting on or off, or `None` if the cluster's default applies. `bit` is
+    /// the setting's bit mask in `overridden_settings`.
     pub fn setting(&self, bit: u32) -> Option<bool> {
         (self.overridden_settings & bit != 0).then_some(self.enabled_settings & bit != 0)
     }
 
-    /// Overrides the setting with this bit.
+    /// Turns a setting on or off for this session, overriding the cluster's default. `bit` is the setting's bit mask in
+    /// `overridden_settings`.
     pub fn set(&mut self, bit: u32, is_on: bool) {
         self.overridden_settings |= bit;
         self.enabled_settings = self.enabled_settings & !bit | if is_on { bit } else { 0 };
@@ -128,8 +132,8 @@ pub struct Statement {
     /// element per key.
     #[prost(message, repeated, tag = "2")]
     pub parameters: Vec<Parameter>,
-    /// The number of rows that the statement is expected to change, if the client specified one. If the actual number
-    /// is outside this range, the whole request is rolled back.
+    /// The allowed range for the number of rows that the statement changes, if the client specified one. If the actual
+    /// number is outside this range, the whole request is rolled back.
     #[prost(message, optional, tag = "3")]
     pub condition: Option<RowCondition>,
 }
@@ -251,7 +255,8 @@ pub enum KeyOrigin {
     Forward(ForwardKey),
 }
 
-/// A client's `Idempotency-Key`.
+/// An idempotency key that a client sent in the `Idempotency-Key` header, with the data needed to validate and expire
+/// the key.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ClientKey {
     /// The header's value.
@@ -275,8 +280,8 @@ pub struct ClientKey {
     /// node's flags.
     #[prost(uint64, tag = "6")]
     pub bytes_max: u64,
-    /// Whether `quorlite proxy` generated the key. Its client cannot retry with the key, so a disconnect cancels the
-    /// write.
+    /// Whether `quorlite proxy` generated the key on behalf of a client. That client does not know the key and cannot
+    /// retry with it, so the write is canceled if the client disconnects.
     #[prost(bool, tag = "7")]
     pub is_from_proxy: bool,
 }
@@ -285,7 +290,7 @@ pub struct ClientKey {
 /// the write. Replicas keep a window of recent keys for each forwarding node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct ForwardKey {
-    /// The forwarding node's incarnation: its internal Raft node ID.
+    /// The internal Raft node ID of the forwarding node, also called its incarnation.
     #[prost(fixed64, tag = "1")]
     pub incarnation: u64,
     /// Random ID of the series of sequence numbers that this key belongs to. Each process has one series for forwarded
@@ -295,8 +300,8 @@ pub struct ForwardKey {
     /// Sequence number within the series, starting at 1.
     #[prost(uint64, tag = "3")]
     pub sequence: u64,
-    /// The forwarding node's commit index when the node issued the key. The write's own log index is always higher, so
-    /// replicas can use this index to determine the maximum possible age of the key.
+    /// The forwarding node's commit index when the node issued the key. The write is always appended at a higher log
+    /// index, so this index gives replicas an upper bound on the age of the key.
     #[prost(uint64, tag = "4")]
     pub issued_at: u64,
 }
@@ -373,8 +378,8 @@ pub struct StatementResult {
     /// The session's counters after the statement. Present only if the request has a [`SessionContext`].
     #[prost(message, optional, tag = "12")]
     pub counters: Option<SessionCounters>,
-    /// Whether a TEMP table exists after the statement. Reported for each statement of an interactive transaction, and
-    /// for the last statement of a request that has a [`SessionContext`].
+    /// Whether a TEMP table exists after the statement. This field is set for each statement of an interactive
+    /// transaction, and for the last statement of a request that has a [`SessionContext`].
     #[prost(bool, tag = "13")]
     pub has_temp_table: bool,
 }
@@ -401,8 +406,9 @@ impl StatementResult {
 /// The content of a [`StatementResult`].
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum OutcomeKind {
-    /// The counters of a write. As in rqlite, a statement other than INSERT, UPDATE or DELETE (e.g. CREATE TABLE) does
-    /// not update the counters, and so reports their values from an earlier write.
+    /// The `last_insert_rowid()` and `changes()` values after a write. As in rqlite, a statement other than INSERT,
+    /// UPDATE or DELETE (e.g. CREATE TABLE) leaves these values unchanged, so its result repeats the values from an
+    /// earlier write.
     #[prost(message, tag = "1")]
     Changes(WriteCounters),
     /// The rows returned by a read or a RETURNING clause.

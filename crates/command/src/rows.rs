@@ -113,8 +113,8 @@ pub enum ResultEnd {
 pub struct ReadEnd {
     /// The error, if the whole read failed after it had started to return results.
     pub error: Option<String>,
-    /// For a `strong` read, the index of the empty log entry that was committed to confirm leadership; 0 for other
-    /// consistency levels.
+    /// For a read at consistency level `strong`, the index of the empty log entry that was committed to confirm
+    /// leadership; 0 for other consistency levels.
     pub index: u64,
 }
 

@@ -19,8 +19,8 @@ use crate::{closest_match, duration};
 #[cfg(test)]
 mod tests;
 
-/// The shortest duration that is accepted without a warning. For a shorter duration, the user probably omitted the
-/// unit, in which case the number is interpreted as nanoseconds.
+/// The shortest duration that is accepted without a warning. A number without a unit is interpreted as nanoseconds, so
+/// a shorter duration probably means that the user forgot the unit, e.g. wrote `30` instead of `"30s"`.
 const PLAUSIBLE_DURATION_MIN_NS: i64 = 1_000_000;
 
 /// A result whose error is a message for the user.
@@ -99,8 +99,8 @@ impl ConfigObject {
         self.fields.contains_key(name)
     }
 
-    /// Reads an optional field with `convert`, which returns `None` for an invalid value. `expected` completes the
-    /// error message "`name` must be …".
+    /// Reads an optional field with `convert`, which returns `None` for an invalid value. `expected` describes a valid
+    /// value, e.g. "true or false", and completes the error message "`name` must be …".
     pub fn field<T>(
         &self,
         name: &str,

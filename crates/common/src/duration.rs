@@ -15,7 +15,7 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 
-/// The largest absolute value of a duration in nanoseconds, which is the absolute value of `i64::MIN`.
+/// The largest absolute value that a duration can have, in nanoseconds. It equals the absolute value of `i64::MIN`.
 const MAGNITUDE_MAX: u64 = 1 << 63;
 
 /// Parses a duration such as `1h30m`, `-1.5s`, `300ms` or `0` into nanoseconds. Returns `None` if it is invalid or out

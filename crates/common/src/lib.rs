@@ -1,5 +1,5 @@
 //! Small utilities that the server and the command-line tools share, so that both accept the same syntax and report
-//! mistakes in the same way. Calendar dates are not here, because every crate uses `chrono` for them.
+//! errors in the same way. For calendar dates, use `chrono` directly.
 
 pub mod config_file;
 pub mod duration;

@@ -83,7 +83,8 @@ impl Dns {
         Self::new(query, config, service)
     }
 
-    /// The `server` field of `config` selects a name server to use instead of the system's resolver.
+    /// Creates a lookup for `query`. If `config` has a `server` field, the lookup uses that name server instead of the
+    /// system's resolver.
     fn new(query: DnsQuery, config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
         let server = config.raw_string("server")?.map(|text| {
             let invalid = |_| format!("`server` must be the IP address and port of a name server, not \"{text}\"");
@@ -133,8 +134,9 @@ impl Dns {
                     let host = srv.target.to_string();
                     match resolve_host(&resolver, &host, srv.port).await {
                         Ok(found) => all.extend(found),
-                        // Keep the unresolved target in the list. A bootstrap needs more than half of the listed
-                        // addresses, so dropping the target could let a minority form a cluster.
+                        // Keep this host in the list even though its name did not resolve. A bootstrap needs more than
+                        // half of the listed addresses, so shortening the list could let a minority of the nodes form a
+                        // cluster.
                         Err(_) => unresolved.push(format!("{}:{}", host.trim_end_matches('.'), srv.port)),
                     }
                 }

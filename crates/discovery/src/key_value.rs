@@ -54,7 +54,7 @@ pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, service: &Service) 
     }))
 }
 
-/// The key that identifies the leader.
+/// The key in Consul or etcd that stores the record of the current leader.
 struct LeaderKey<S> {
     store: S,
     key: String,
@@ -138,7 +138,7 @@ pub(crate) struct Consul {
     /// The agent's address (`host:port`), for use in messages.
     address: String,
     token: Option<String>,
-    /// The user name and password.
+    /// The user name and password for HTTP Basic authentication.
     basic_auth: Option<(String, String)>,
     /// Query parameters that select the datacenter, namespace and partition.
     scope: Vec<(&'static str, String)>,
@@ -351,8 +351,8 @@ impl Etcd {
         })
     }
 
-    /// Sends a request to each endpoint in order until one succeeds. An endpoint that returned an error may still have
-    /// executed the request.
+    /// Sends a request to each etcd endpoint in order until one succeeds. The request may be executed more than once,
+    /// because an endpoint that returned an error may still have executed it.
     async fn call(&self, method: &str, request: &Json) -> io::Result<Json> {
         let mut errors = Vec::new();
         for (address, endpoint) in &self.endpoints {

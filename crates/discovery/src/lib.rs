@@ -26,7 +26,7 @@ mod tests;
 /// The discovery settings from the command line.
 #[derive(Clone, Debug)]
 pub struct DiscoveryOptions {
-    /// The service to query.
+    /// The type of discovery service to query (`-disco-mode`).
     pub mode: DiscoveryMode,
     /// `-disco-key`: the prefix of this cluster's keys in Consul or etcd.
     pub key: String,
@@ -52,9 +52,9 @@ pub enum DiscoveryMode {
 
 /// A configured discovery backend.
 pub enum DiscoveryBackend {
-    /// Provides the addresses of potential cluster members.
+    /// A backend that lists the addresses of potential cluster members (DNS).
     Targets(Arc<dyn TargetSource>),
-    /// Provides a key that identifies the leader.
+    /// A backend that stores a record of the current leader under a shared key (Consul or etcd).
     Registry(Arc<dyn Registry>),
 }
 
@@ -106,7 +106,8 @@ fn open_backend(options: &DiscoveryOptions, service: &Service) -> ConfigResult<D
     Ok(backend)
 }
 
-/// Returns the content of the file `config`, or `config` itself if it is inline JSON or empty.
+/// Returns the configuration text for the `-disco-config` value `config`. Inline JSON and an empty string are returned
+/// unchanged; any other value is the path of a file to read.
 fn read_config(config: &str) -> ConfigResult<String> {
     match std::fs::read_to_string(config) {
         Ok(text) => Ok(text),

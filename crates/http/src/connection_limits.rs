@@ -44,11 +44,12 @@ mod tests;
 /// network.
 pub const PROGRESS_BYTES: usize = 4 * 1024;
 
-/// Determines the share of slots that one client address cannot use. With a divisor of 8, a single address may use at
-/// most seven eighths of the slots. Otherwise a client whose connections are all busy could lock out all other clients.
+/// Limits a single client address to all but `1 / RESERVED_SLOTS_DIVISOR` of the connection slots, i.e. to seven
+/// eighths. Otherwise a client whose connections are all busy could lock out all other clients.
 const RESERVED_SLOTS_DIVISOR: usize = 8;
 
-/// The number of bytes of each request head that do not count against [`Share::Headers`].
+/// A request head (request line and headers) up to this size is not counted against the memory budget for headers,
+/// [`Share::Headers`].
 const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
 
 /// Maximum size of one read from a connection. hyper enlarges a connection's buffer whenever a read fills it, up to 1
@@ -85,8 +86,8 @@ struct OccupiedSlots {
 /// State shared by all connections of a port.
 #[derive(Default)]
 struct PortState {
-    /// The port's clock: seconds since the port was opened, starting at 1 so that 0 can mean "no deadline". Advanced by
-    /// [`ConnectionLimiter::sweep_stalled_connections`].
+    /// A coarse clock for connection deadlines: seconds since the port was opened, starting at 1 so that 0 can mean "no
+    /// deadline". It is advanced by [`ConnectionLimiter::sweep_stalled_connections`].
     now_s: AtomicU32,
     /// The stall timeout in seconds. Within each such period, a client that is sending a request head must either
     /// complete the head or send another [`PROGRESS_BYTES`] bytes of it.
@@ -109,7 +110,7 @@ pub struct ConnectionState {
     idle_since_s: AtomicU32,
     /// Size of the request head received so far.
     head_bytes: AtomicUsize,
-    /// Covers a head that exceeds [`UNCOUNTED_HEAD_BYTES`].
+    /// The memory reserved for a request head that is larger than [`UNCOUNTED_HEAD_BYTES`].
     head_memory: Mutex<Reservation>,
     /// Deadline for receiving more of the request head, in the time scale of [`PortState::now_s`]. It is 0 unless a
     /// head is being received.
@@ -180,8 +181,8 @@ impl ConnectionLimiter {
         })
     }
 
-    /// Runs forever. Once per second, advances the port's clock and aborts stalled connections. Also logs a periodic
-    /// warning if connections have been rejected.
+    /// Aborts stalled connections once per second, and never returns. This task also advances the clock that connection
+    /// deadlines use, and logs a periodic warning if connections have been rejected.
     pub async fn sweep_stalled_connections(self: Arc<Self>) -> Infallible {
         let mut seconds = interval(Duration::from_secs(1));
         loop {
@@ -342,7 +343,8 @@ impl ConnectionState {
             let deadline_s = self.shared.now_s.load(Ordering::Relaxed) + self.shared.stall_max_s;
             self.head_deadline_s.store(deadline_s, Ordering::Relaxed);
         }
-        // The read that completes a head can also contain the start of the body, so it may not be all head.
+        // Compare the size before this read with the threshold. The read that completes a head can also contain the
+        // start of the body, and those body bytes must not make a small head count as large.
         before <= UNCOUNTED_HEAD_BYTES || self.lock_head_memory().try_resize(bytes).is_ok()
     }
 
@@ -369,7 +371,7 @@ impl ConnectionState {
     }
 }
 
-/// The state of a connection that is not subject to a limiter.
+/// Creates the state of a connection that is not managed by a [`ConnectionLimiter`].
 impl Default for ConnectionState {
     fn default() -> Self {
         Self::new(Arc::default())

@@ -157,7 +157,7 @@ struct ResultSet {
     rows: Vec<Row>,
     /// The approximate JSON size of the rows.
     bytes: u64,
-    /// Covers the rows.
+    /// The memory reserved for the rows.
     memory: Option<Reservation>,
 }
 
@@ -207,7 +207,9 @@ impl Subscription {
             }
         };
         if key.split(',').count() > KEY_COLUMNS_MAX {
-            return Err(rejection_error("the key parameter names too many columns"));
+            return Err(rejection_error(
+                "the key parameter names too many columns; list only the columns that identify a row",
+            ));
         }
         service.enable_change_capture(caller.timeout).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
@@ -223,7 +225,8 @@ impl Subscription {
                 Some(live_query) => live_query,
                 None => {
                     let live_query = start_live_query(service, queries, caller, statement, query_key)?;
-                    // `insert` alone would keep the key of a query that is being dropped.
+                    // The map may still contain an equal key from a query that is being dropped. Remove that entry
+                    // first, because `insert` would replace its value but keep the old key.
                     live_queries.remove(&live_query.key);
                     live_queries.insert(Arc::clone(&live_query.key), Arc::downgrade(&live_query));
                     live_query
@@ -259,7 +262,7 @@ impl Subscription {
 impl MessageSource for Subscription {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         if self.last.is_some() && self.versions.changed().await.is_err() {
-            return Err("the live query has stopped".to_owned());
+            return Err("the live query has stopped; subscribe again".to_owned());
         }
         let version = Arc::clone(&self.versions.borrow_and_update());
         let json = match &self.last {
@@ -324,7 +327,7 @@ fn start_live_query(
     statement: &Statement,
     key: QueryKey,
 ) -> Result<Arc<LiveQuery>, Error> {
-    // The statement and the key columns are kept in the key and in the runner.
+    // Count the statement and the key columns twice, because both the `QueryKey` and the `LiveQueryRunner` keep a copy.
     let bytes = 2 * (key.encoded_statement.len() + statement.overhead_bytes() + key.key_columns.len());
     let memory = Share::Subscriptions
         .reserve(bytes)
@@ -332,7 +335,8 @@ fn start_live_query(
             true => Error::new(FailureKind::TooLarge, denial.to_string()),
             false => Error::new(FailureKind::Busy, denial.to_string()),
         })?;
-    // Nothing may fail once the query exists, because the caller holds the lock that dropping it takes.
+    // Make the fallible calls before creating the `LiveQuery`. An early return after that would drop it and deadlock,
+    // because its `Drop` takes the `by_query_key` lock, which the caller holds.
     let reader = service.change_log()?.read_after(service.status()?.applied.0);
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
@@ -402,7 +406,7 @@ impl LiveQueryRunner {
             if is_changed {
                 tokio::time::sleep_until(self.next_run).await;
             }
-            // The timeout only makes the loop check for subscribers.
+            // The timeout is not an error. It wakes the loop periodically to check whether any subscribers remain.
             let _ = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.reader.wait_for_changes()).await;
             // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
             // query's tables are unknown, every entry therefore triggers a rerun.
@@ -469,8 +473,8 @@ impl LiveQueryRunner {
             let index = index.and_then(|index| parse_numbers(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;
-            // The index query fails if the user may not read Quorlite's system table. In that case, use the applied
-            // index from before the run; the result reflects at least that index.
+            // `VISIBLE_INDEX_QUERY` fails if the user may not read Quorlite's system table. In that case, use the
+            // applied index from before the run; the result reflects at least that index.
             result.index = index.unwrap_or(applied);
             Ok(result)
         });
@@ -520,7 +524,8 @@ impl LiveQueryRunner {
                 _ => {}
             }
         }
-        // A query that opens no table depends on something that is not captured, e.g. `PRAGMA user_version`.
+        // A query that opens no table depends on state that does not appear in the change feed, e.g. `PRAGMA
+        // user_version`.
         if pages.is_empty() {
             return None;
         }
@@ -600,7 +605,9 @@ impl ResultSet {
         let columns: Vec<String> = serde_json::from_slice(&self.columns).unwrap_or_default();
         let is_missing = |name: &String| !columns.iter().any(|column| column.eq_ignore_ascii_case(name));
         match split_key_columns(key).into_iter().find(is_missing) {
-            Some(name) => Err(format!("key column {name} is not in the result")),
+            Some(name) => Err(format!(
+                "key column {name} is not in the result of the query; select it, or remove it from the key parameter"
+            )),
             None => Ok(()),
         }
     }

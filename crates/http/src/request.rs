@@ -40,7 +40,8 @@ mod tests {
     mod params;
 }
 
-/// A body that needs at most this much memory is not counted, so that other requests can never starve it.
+/// A body that needs at most this much memory does not count against the memory budget, so small requests are accepted
+/// even when large ones have exhausted the budget.
 const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
@@ -74,7 +75,7 @@ pub struct ApiRequest {
     pub caller: Caller,
     /// The body, or `None` if it is empty or has been consumed.
     pub body: Option<Box<RequestBody>>,
-    /// Covers the body and its parsed form.
+    /// The memory reserved for the body and its parsed form.
     pub memory: Reservation,
 }
 
@@ -116,8 +117,9 @@ impl ApiRequest {
         let memory_bytes_max = Share::Requests.reservation_max() / 2;
         let received = self.receive_body(&mut body, bytes_max.min(memory_bytes_max)).await;
         if received.is_err() && self.content_length().is_some_and(|length| length <= bytes_max) {
-            // Most clients read the response only after they have sent the whole body. Closing the connection now would
-            // turn a clear rejection into a write with an unknown outcome.
+            // Read and discard the rest of the rejected body, because most clients read the response only after they
+            // have sent the whole body. If the connection closed now, the client would miss the error and could not
+            // know whether its write was applied.
             self.memory.resize(0);
             while let Ok(Some(_)) = body.next().await {}
         }
@@ -562,7 +564,8 @@ static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-si
 /// The header with the idempotency key that `quorlite proxy` generates for a request that has none.
 static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
 
-/// The header with which `quorlite proxy` reports the [`Attempt`]. Its presence means that the proxy resends the request.
+/// The header in which `quorlite proxy` reports which [`Attempt`] this is, e.g. `first` or `resend`. If the header is
+/// present, the proxy resends the request after a failure.
 pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
 
 /// Maximum length of an idempotency key.
@@ -622,8 +625,9 @@ pub fn parse_idempotency_key(
     Ok(Some(IdempotencyKey { origin: Some(origin) }))
 }
 
-/// Starts an attempt of the request with the idempotency key `key`. Only the proxy reports that it sends a key for the
-/// first time. Any other request may have been sent before.
+/// Creates the state for one attempt to run a request with the idempotency key `key`. The request is treated as a
+/// possible resend, unless the proxy generated the key and marked the attempt as `first` or `resolve` in
+/// [`ATTEMPT_HEADER`].
 pub fn start_keyed_request(headers: &HeaderMap, key: ClientKey) -> Box<KeyedRequest> {
     let attempt = match headers.get(&ATTEMPT_HEADER).map(|value| value.as_bytes()) {
         Some(b"first") if key.is_from_proxy => Attempt::First,

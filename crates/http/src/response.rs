@@ -154,7 +154,8 @@ impl From<OutputBuffer> for Payload {
     }
 }
 
-/// Rejects a request that has not been executed: with status 503 if a retry can succeed, and otherwise with 413.
+/// Converts a failed memory reservation to the response for a request that has not been executed. The status is 503 if
+/// a retry can succeed, or 413 if the request is too large to ever fit.
 impl From<Exhausted> for ApiResponse {
     fn from(denial: Exhausted) -> Self {
         match denial.is_too_large {

@@ -270,10 +270,10 @@ fn handle_request(
         let response = into_http_response(&state, rejection, allow_origin);
         return Box::pin(async move { Ok(response.map(|payload| ResponseBody { payload, _busy: None })) });
     };
-    // The console shows its own login prompt when the user lacks a permission, so omit the `WWW-Authenticate`
+    // The console shows its own login prompt when the user does not have a permission, so omit the `WWW-Authenticate`
     // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
-    // because a browser sends its saved credentials only after it has been challenged. An expired ticket must not
-    // open the dialog either.
+    // because a browser sends its saved credentials only after it has been challenged. An expired ticket (a temporary
+    // credential from `/db/ticket`, sent in the query string) must not open the dialog either.
     let has_ticket = request
         .uri()
         .query()
@@ -289,7 +289,8 @@ fn handle_request(
         let response = route::dispatch(Arc::clone(&state), request, client).await;
         let mut response = into_http_response(&state, response, allow_origin);
         if is_preflight {
-            // Other responses keep rqlite's shorter list, which browsers ignore outside a preflight.
+            // Only a CORS preflight response lists all allowed request headers. Other responses use the same shorter
+            // list as rqlite, which is harmless because browsers read this header only in a preflight response.
             let allowed = HeaderValue::from_static(CORS_REQUEST_HEADERS);
             response
                 .headers_mut()

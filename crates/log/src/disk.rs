@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Size of each write when a new file is zero-filled: one page. Larger writes create large folios (groups of pages) in
-/// the page cache, and Linux then writes back a whole folio whenever a small record is fsynced. In one measurement,
-/// each record caused 256 KiB of disk writes.
+/// the page cache, and Linux then writes back a whole folio whenever a small record is fsynced. In one measurement with
+/// larger writes, each record caused 256 KiB of disk writes.
 const ZERO_FILL_CHUNK_BYTES: usize = 4096;
 
 /// A directory that contains the files of a log.
@@ -115,7 +115,8 @@ impl LogDisk for FsDisk {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
-            // Log file names are always UTF-8, so other names can be skipped.
+            // The log creates only files with UTF-8 names, so a file whose name is not valid UTF-8 is not part of the
+            // log.
             names.extend(entry?.file_name().into_string().ok());
         }
         Ok(names)

@@ -77,7 +77,8 @@ struct Batch {
     items: Vec<QueuedOperation>,
     /// The file offset of each item's frame.
     offsets: Vec<u32>,
-    /// The committed position to write at the end of the batch. The outer `None` means that none is written.
+    /// The committed position to write at the end of the batch. `None` means that the batch does not write a committed
+    /// position. `Some(None)` records that nothing is committed.
     committed: Option<Option<Position>>,
 }
 
@@ -224,7 +225,8 @@ impl Flusher {
         Ok(())
     }
 
-    /// Starts a new segment, and buffers its head frame with the current durable metadata.
+    /// Starts a new segment, and adds its head frame to the write buffer. The head frame is the first frame of a
+    /// segment, and contains a copy of the log's durable metadata.
     fn switch_segment(&mut self, full: Option<ActiveSegment>, first_bytes: u64) -> Result<ActiveSegment, Error> {
         let log_metadata = self.shared.lock_state().flushed.log_metadata.clone();
         let start = full.as_ref().map_or(0, ActiveSegment::stream_offset);
@@ -341,8 +343,8 @@ impl Flusher {
             state.flushes += 1;
             state.written_bytes += self.buffer.len() as u64;
         }
-        // Any purge or truncation in this batch is now durable, so segments that no longer contain live records can be
-        // recycled.
+        // Any purge or truncation in this batch is now durable, so the oldest segments can be recycled if all of their
+        // records have been removed.
         let mut obsolete = Vec::new();
         let oldest = state.flushed.oldest_segment().unwrap_or(segment);
         while state.segments.front().is_some_and(|front| front.generation() < oldest) {
@@ -355,7 +357,7 @@ impl Flusher {
         if !obsolete.is_empty() {
             self.shared.segment_pool.retire(obsolete);
         }
-        // Do not keep a buffer that grew for an oversized record.
+        // Free the write buffer if an oversized record made it grow, so that the extra memory does not stay allocated.
         if self.buffer.capacity() as u64 > 2 * BATCH_BYTES_MAX {
             self.buffer = Vec::new();
         }

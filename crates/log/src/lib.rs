@@ -69,11 +69,12 @@ pub struct LogOptions {
     pub segment_bytes: u64,
     /// Maximum number of purged segments to keep for reuse. Any others are deleted.
     pub spare_segments_max: usize,
-    /// A number that clients do not know, such as the node ID, which seeds the checksums. Without a salt, a client
-    /// could store a payload that looks like a valid frame, and mislead recovery when it scans for frames after an
-    /// incomplete write.
+    /// The seed for the checksums. It must be a number that clients do not know, such as the node ID. Without a salt, a
+    /// client could store a payload that looks like a valid frame, and mislead recovery when it scans for frames after
+    /// an incomplete write.
     pub salt: u64,
-    /// Called whenever work is queued for the flusher. Not needed with [`Flusher::run`].
+    /// Called whenever work is queued for the flusher. Only callers that drive [`Flusher::step`] themselves need this
+    /// callback, because [`Flusher::run`] wakes up automatically.
     pub notify: Option<WorkNotifier>,
 }
 
@@ -131,7 +132,7 @@ pub enum Error {
     Closed,
     /// A write or fsync has failed, either for this operation or for an earlier one. The operation may or may not have
     /// reached the disk. All further operations fail, and the process must exit (invariant D5).
-    #[error("the log is unusable after a failed write or fsync")]
+    #[error("the Raft log is unusable after a failed write or fsync")]
     Failed {
         /// The failure that stopped the log.
         source: Arc<Error>,
@@ -164,7 +165,7 @@ pub enum Error {
     },
     /// The records are not contiguous with the log, or the log does not contain the given position. This is a bug in
     /// the caller. The log is unchanged.
-    #[error("log position is out of order: expected {expected}, got {found}")]
+    #[error("Raft log position is out of order: expected {expected}, got {found}")]
     OutOfOrder {
         /// The expected index or position.
         expected: String,
@@ -172,7 +173,7 @@ pub enum Error {
         found: String,
     },
     /// The record or vote exceeds the format's size limit. The log is unchanged.
-    #[error("log record of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
+    #[error("Raft log record of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
     TooLarge {
         /// Size of the record or vote in bytes.
         bytes: usize,

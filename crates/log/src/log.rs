@@ -42,7 +42,8 @@ pub struct Log {
 pub struct LogStatus {
     /// The position of the last purged record. The log starts after this position.
     pub purged: Option<Position>,
-    /// The position of the last record, or `purged` if the log is empty. `None` if there is neither.
+    /// The position of the last record, or `purged` if the log is empty. `None` if the log is empty and has never been
+    /// purged.
     pub last: Option<Position>,
     /// The position of the last durable record. It can be ahead of `last` while a truncation is waiting for its fsync.
     pub flushed: Option<Position>,
@@ -246,8 +247,8 @@ impl fmt::Debug for Log {
 }
 
 impl SharedLog {
-    /// Locks the log's state. This mutex does not support poisoning, and does not need it: if the flusher panics while
-    /// it holds the lock, dropping the `Flusher` closes the log.
+    /// Locks the log's state. The mutex is not poisoned by a panic. This is safe because a panic in the flusher drops
+    /// the `Flusher`, which closes the log.
     pub fn lock_state(&self) -> MutexGuard<'_, LogState> {
         self.state.lock()
     }
@@ -309,7 +310,7 @@ fn read_segment_run(run: &SegmentRun, records: &mut Vec<LogRecord>) -> Result<()
                 return Err(run.segment.corruption_error(
                     offset,
                     format!(
-                        "found unexpected record {} where another record was stored",
+                        "found record {} at an offset where a different record was expected",
                         record.position
                     ),
                 ));
@@ -338,9 +339,8 @@ fn read_segment_run(run: &SegmentRun, records: &mut Vec<LogRecord>) -> Result<()
 pub(crate) struct LogState {
     pub accepted: LogMetadata,
     pub queue: VecDeque<QueuedOperation>,
-    /// `Some` if the committed position has changed since it was last written. The value is the ticket (sequence
-    /// number) of the operation that must be written before the position, which is normally the append of the committed
-    /// record.
+    /// `Some` if the committed position has changed since it was last written to disk. The value is the ticket
+    /// (sequence number) of an operation that must be written first, normally the append of the committed record.
     pub committed_ticket: Option<u64>,
     pub flushed: LogIndex,
     /// The segments in use, oldest first. The last one is being written.
@@ -592,8 +592,8 @@ impl LogState {
         plan
     }
 
-    /// Removes from `pending` all records whose ticket is at most `through`. These records are now durable, or will
-    /// never be read.
+    /// Removes from `pending` all records whose ticket (sequence number) is at most `through`. These records are now
+    /// durable, or will never be read.
     pub fn drop_pending_through(&mut self, through: u64) {
         while self.pending.front().is_some_and(|(ticket, _)| *ticket <= through) {
             if let Some((_, record)) = self.pending.pop_front() {
@@ -613,8 +613,8 @@ impl LogState {
         self.pending.get(usize::try_from(nth).ok()?)
     }
 
-    /// Returns the ticket of the operation that must be written before `position` can be saved as committed. This is
-    /// normally the append of the record at `position`, or 0 if that record is already durable.
+    /// Returns the ticket (sequence number) of the operation that must be written before `position` can be saved as
+    /// committed. This is normally the append of the record at `position`. Returns 0 if that record is already durable.
     fn ticket_for_position(&self, position: Position) -> u64 {
         if Some(position) == self.accepted.purged || self.position_at(position.index) != Some(position) {
             // The position is not a record in the log, so all operations accepted so far must be written first.
@@ -729,7 +729,7 @@ pub(crate) struct LogIndex {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordLocation {
     pub term: u64,
-    /// Generation of the record's segment.
+    /// The generation (sequence number) of the segment that contains the record.
     pub segment: u64,
     /// File offset of the record's frame.
     pub offset: u32,
@@ -770,7 +770,7 @@ impl LogIndex {
         }
     }
 
-    /// Applies the next frame of the stream, which is at `location`.
+    /// Updates the index with the next frame of the log. `location` is where that frame is stored.
     pub fn apply(&mut self, body: &FrameBody<'_>, location: FrameLocation) {
         match body {
             FrameBody::Head(head) => self.log_metadata = head.log_metadata.clone(),

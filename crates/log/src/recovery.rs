@@ -39,7 +39,7 @@ use crate::log::{FrameLocation, LogIndex};
 use crate::segment::{self, LogSegment, SegmentName, SegmentScanner, SpareSegment, frame_offset};
 use crate::{Error, LogOptions, LogRecord};
 
-/// Chunk size for rewriting the last batch.
+/// The number of bytes to copy per write when recovery rewrites the last batch to make sure that it is durable.
 const REWRITE_CHUNK_BYTES: usize = 256 * 1024;
 
 /// The log state that recovery has read from the disk.
@@ -65,8 +65,8 @@ struct LogReplay {
     /// Segments without a valid first frame.
     blank_segments: Vec<Arc<LogSegment>>,
     tail: Option<ValidTail>,
-    /// Segments that precede a missing segment. Their records were purged, but a crash lost the renames that removed
-    /// these files from the log.
+    /// Segments that are older than a missing segment. Their records were purged and the files were renamed for reuse,
+    /// but a crash rolled back those renames.
     stale: Vec<Arc<LogSegment>>,
     /// Set if the predecessor of the oldest segment in `segments` is missing.
     has_gap: bool,
@@ -78,7 +78,7 @@ struct LogReplay {
 /// The end of the valid part of the log, i.e. the place where replay stopped.
 struct ValidTail {
     active: ActiveSegment,
-    /// The stream offset where the last batch starts.
+    /// The stream offset (the number of frame bytes since the log was created) where the last batch starts.
     batch_start: u64,
 }
 
@@ -209,9 +209,11 @@ impl LogReplay {
         Ok(())
     }
 
-    /// Checks that `segment`, whose head frame is `head`, continues the stream replayed so far.
+    /// Checks that `segment` directly follows the segments that have been replayed so far. `head` is its head frame,
+    /// the first frame of a segment, which identifies the previous segment.
     fn check_continuity(&mut self, segment: &LogSegment, head: &HeadFrame) -> Result<(), Error> {
-        // A segment is started only after its predecessor was fsynced, so the predecessor must have a valid head frame.
+        // The flusher starts a segment only after it has fsynced the previous segment. If the previous segment has no
+        // valid head frame, it has therefore lost fsynced data.
         let blank = self
             .blank_segments
             .iter()
@@ -250,7 +252,9 @@ impl LogReplay {
         let Some((from, through)) = self.index.missing_range() else {
             return Ok(());
         };
-        let found = format!("the previous segment is missing, including records {from} to {through}");
+        let found = format!(
+            "the previous segment is missing; it contained records {from} to {through}, which are still needed"
+        );
         Err(oldest.corruption_error(0, found))
     }
 
@@ -403,7 +407,8 @@ pub fn check(disk: &dyn LogDisk, visit: &mut dyn FnMut(LogCheckItem<'_>)) -> Res
             .record_if_corrupt(replay.replay_segment(Arc::clone(&segment)))?
             .is_none()
         {
-            // Start over from this segment's head frame, which does not depend on the earlier segments.
+            // Continue with an empty replay state. This works because the segment's head frame contains a copy of the
+            // log metadata, so the earlier segments are not needed.
             replay = LogReplay::default();
             corruption.record_if_corrupt(replay.replay_segment(Arc::clone(&segment)))?;
         }
@@ -451,7 +456,8 @@ pub struct LogCheckReport {
     /// Names of the spare files and partially created files.
     pub spare_segments: Vec<String>,
     /// The position of the last purged record. Like `last`, `committed` and `vote`, this field describes the state
-    /// after the last frame that could be replayed. If the log is corrupt, replay restarts after each corrupt part.
+    /// after the last frame that could be replayed. If the log is corrupt, replay skips the corrupt part and resumes at
+    /// the start of a later segment.
     pub purged: Option<Position>,
     /// The position of the last record, or `purged` if the log is empty.
     pub last: Option<Position>,

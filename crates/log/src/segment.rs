@@ -203,7 +203,8 @@ impl<'a> SegmentScanner<'a> {
     }
 
     /// Reads the frame at `offset` and returns it with the offset of the next frame. Returns `None` if there is no
-    /// complete, valid frame from this generation.
+    /// complete, valid frame at `offset`. A frame that is left over from an earlier use of a recycled file is not
+    /// valid.
     pub fn read_frame(&mut self, offset: u64) -> Result<Option<(LogFrame<'_>, u64)>, Error> {
         let segment = self.segment;
         let Some(length) = self.peek_payload_length(offset)? else {
@@ -332,8 +333,8 @@ pub(crate) struct SpareSegment {
     /// The generation in its file name, `<generation>.spare`.
     pub generation: u64,
     pub bytes: u64,
-    /// The segment that this file used to be. The file must not be overwritten while a reader holds a reference to this
-    /// segment.
+    /// The segment that was stored in this file before the file became a spare. The file must not be overwritten while
+    /// a reader holds a reference to this segment.
     pub segment: Arc<LogSegment>,
 }
 
@@ -498,7 +499,8 @@ impl SegmentAllocator {
             }
             (std::mem::take(&mut state.retired), state.requested_bytes)
         };
-        // Allocate before recycling, because the flusher may be waiting for the segment.
+        // Create the requested segment before recycling retired segments, because the flusher may be waiting for the
+        // new segment.
         let allocation = requested_bytes.map(|bytes| self.allocate(bytes));
         let recycled = if retired.is_empty() {
             Ok(())
@@ -630,7 +632,7 @@ impl SegmentAllocator {
 
 impl Drop for SegmentAllocator {
     fn drop(&mut self) {
-        // Prevent the flusher from waiting for a thread that has exited.
+        // Record that the allocator thread has exited, so that the flusher does not wait forever for a segment.
         self.segment_pool.set_has_thread(false);
     }
 }

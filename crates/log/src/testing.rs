@@ -69,7 +69,8 @@ struct FileContent {
     unflushed: BTreeMap<usize, Vec<Vec<u8>>>,
     /// The versions of each sector that a failed fsync did not persist. Later fsyncs do not write these versions.
     abandoned: BTreeMap<usize, Vec<Vec<u8>>>,
-    /// Offset of the first sector written by the last fsync that wrote anything.
+    /// File offset of the first sector that the most recent fsync persisted. Fsyncs that had nothing to write are
+    /// ignored.
     flushed_from: usize,
 }
 
@@ -374,7 +375,8 @@ impl FileContent {
             self.flushed_from = first * SECTOR_BYTES;
         }
         for (sector, mut versions) in std::mem::take(&mut self.unflushed) {
-            // The whole sector is written, including any changes left behind by a failed fsync.
+            // The whole sector is written, so any earlier changes to it that a failed fsync did not persist become
+            // durable too.
             self.abandoned.remove(&sector);
             if let Some(version) = versions.pop() {
                 self.persist(sector, &version);

@@ -1,5 +1,8 @@
-//! Reads the memory limit and the memory use of the process from the operating system, and puts the pool under pressure
-//! when the two get close.
+//! The *backstop*, a background thread that protects against memory use that reservations do not track.
+//!
+//! This module reads the memory limit and the actual memory use of the process from the operating system. When the use
+//! gets close to the limit, the process is *under pressure*: the memory pool rejects new work and cancels the largest
+//! requests.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -13,21 +16,24 @@ use crate::pool::{POOL, limit};
 #[cfg(test)]
 mod tests;
 
-/// Above this percentage of the limit, the allocators are made to return their free memory to the kernel.
+/// When memory use exceeds this percentage of the limit, the memory allocators are instructed to return their free
+/// memory to the kernel.
 const RELEASE_PERCENT: usize = 70;
 
-/// Above this percentage of the limit, the process is under pressure. The rest is for code and kernel memory, and for
-/// what requests allocate between two measurements.
+/// When memory use exceeds this percentage of the limit, the process is under memory pressure: it rejects new work and
+/// cancels the largest requests. The remainder of the limit is left for program code, kernel memory, and memory that
+/// requests allocate between two measurements.
 const PRESSURE_PERCENT: usize = 80;
 
-/// The fastest rate at which the process is expected to fill memory. The next measurement is due before the process
-/// could come under pressure at this rate, so an idle node rarely wakes up. The `earlyoom` daemon works the same way.
+/// The fastest rate at which memory use is expected to grow. The backstop thread sleeps for as long as it would take to
+/// reach the pressure threshold at this rate. It therefore wakes up rarely while memory use is low. The `earlyoom`
+/// daemon works the same way.
 const FILL_BYTES_PER_MS: usize = 1 << 20;
 
 const INTERVAL_MIN_MS: usize = 10;
 const INTERVAL_MAX_MS: usize = 1000;
 
-/// Interval between releases of free memory while memory use is not growing.
+/// How often free memory is returned to the kernel while memory use is high but not growing.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Minimum interval between warnings about memory pressure.
@@ -59,7 +65,7 @@ impl ProcessMemory {
     }
 }
 
-/// Returns the bytes in a line such as `VmRSS:    11876 kB`.
+/// Finds the line of `text` that starts with `name`, e.g. `VmRSS:    11876 kB`, and returns its value in bytes.
 fn parse_kib_field(text: &str, name: &str) -> Option<usize> {
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
     let kib: usize = value.split_whitespace().next()?.parse().ok()?;
@@ -101,8 +107,9 @@ fn cgroup_limit_paths(cgroups: &str) -> Vec<PathBuf> {
     files
 }
 
-/// Starts the thread that measures the memory use of the process and puts the pool under pressure near the limit.
-/// `release` implements [`release_free_memory`].
+/// Starts the backstop, a thread that periodically measures the memory use of the process. Near the limit, the thread
+/// makes the memory pool reject new work and cancel the largest requests. `release` is the function that
+/// [`release_free_memory`] calls to return free memory to the kernel.
 ///
 /// # Errors
 ///
@@ -140,7 +147,8 @@ fn watch_memory() {
                 );
             }
         }
-        // Releasing takes milliseconds, so repeat it only rarely while memory use is high but not growing.
+        // Returning free memory to the kernel takes milliseconds. Repeat it only if memory use has grown by 1% of the
+        // limit since the last time, or if `RELEASE_INTERVAL` has passed.
         if used >= release_bytes
             && (used > last_release.1 + limit() / 100 || last_release.0.elapsed() >= RELEASE_INTERVAL)
         {

@@ -1,4 +1,5 @@
-//! A byte buffer that counts its content, so that encoders do not have to predict the size of their output.
+//! A byte buffer that reserves memory from the node's memory budget as it grows, so that encoders do not have to
+//! predict the size of their output.
 
 use std::ops::Deref;
 
@@ -9,18 +10,20 @@ use crate::pool::{Exhausted, Reservation, SMALL_BYTES, Share};
 #[cfg(test)]
 mod tests;
 
-/// A growable buffer for rendered output, which reserves memory as it grows. A small buffer never touches the pool.
+/// A growable buffer for encoded output, such as a JSON response. It reserves memory from a [`Share`] of the node's
+/// memory budget as it grows. A small buffer reserves nothing.
 ///
-/// Appending normally succeeds even if the share is exhausted, so that punctuation and error messages are never lost.
-/// Output whose size a client controls must be written between [`Self::begin_attempt`] and [`Self::end_attempt`]. If it
-/// does not fit, all of it is discarded.
+/// Appending normally succeeds even if the share is exhausted, so that JSON delimiters and error messages are never
+/// lost. Output whose size a client controls must be written in an *attempt*, i.e. between [`Self::begin_attempt`] and
+/// [`Self::end_attempt`]. If that output does not fit in the share, all of it is discarded.
 #[derive(Debug)]
 pub struct OutputBuffer {
     bytes: Vec<u8>,
-    /// The length up to which the buffer can grow without calling the pool. It is 0 after a denial.
+    /// The length up to which the buffer can grow without reserving more memory. It is 0 from the time a reservation is
+    /// denied until the attempt ends.
     granted: usize,
     reservation: Reservation,
-    /// The length at which the current attempt began.
+    /// The length of the buffer when `begin_attempt` was called, or `None` if no attempt is in progress.
     attempt_start: Option<usize>,
     denial: Option<Exhausted>,
 }
@@ -60,7 +63,8 @@ impl OutputBuffer {
         }
     }
 
-    /// Appends `count` copies of `byte` and returns them. Returns an empty slice if the current attempt has failed.
+    /// Appends `count` copies of `byte` and returns the appended bytes, which the caller can overwrite. Returns an
+    /// empty slice if the current attempt (see [`Self::begin_attempt`]) has run out of memory.
     #[inline]
     pub fn extend_with(&mut self, count: usize, byte: u8) -> &mut [u8] {
         let start = self.bytes.len();
@@ -80,13 +84,15 @@ impl OutputBuffer {
         }
     }
 
-    /// Begins output that is discarded if it does not fit in the share. Attempts cannot be nested.
+    /// Begins an attempt: the output that is appended until [`Self::end_attempt`] is discarded as a whole if the
+    /// buffer's [`Share`] does not have enough memory for it. Attempts cannot be nested.
     #[inline]
     pub fn begin_attempt(&mut self) {
         self.attempt_start = Some(self.bytes.len());
     }
 
-    /// Returns whether the current attempt has failed. Further output is ignored, so an encoder can stop early.
+    /// Returns whether the output since [`Self::begin_attempt`] has run out of memory. If so, further output is ignored
+    /// until the attempt ends, and an encoder can stop early.
     #[inline]
     pub fn has_failed(&self) -> bool {
         self.denial.is_some()
@@ -107,7 +113,7 @@ impl OutputBuffer {
         Err(denial)
     }
 
-    /// Fails if the buffer is large and its share has no room for more output.
+    /// Fails if the buffer is larger than 64 KiB and cannot reserve any more memory from its [`Share`].
     pub fn check_room(&mut self) -> Result<(), Exhausted> {
         match self.bytes.len() > SMALL_BYTES {
             true => self.reservation.try_grow(1),
@@ -115,7 +121,7 @@ impl OutputBuffer {
         }
     }
 
-    /// Removes and returns the content, which stays counted until the returned bytes are dropped.
+    /// Removes and returns the content. Its memory stays reserved until the returned bytes are dropped.
     pub fn take(&mut self) -> Bytes {
         self.granted = SMALL_BYTES;
         self.reservation.take().into_bytes(std::mem::take(&mut self.bytes))

@@ -1,4 +1,5 @@
-//! The table of shares, and the reservations that are taken from them.
+//! The memory pool, which divides the memory limit into one [`Share`] per purpose and tracks the [`Reservation`]s that
+//! are taken from each share.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,10 +13,12 @@ mod tests;
 /// large requests cannot starve ordinary ones.
 pub(crate) const SMALL_BYTES: usize = 64 * 1024;
 
-/// The backstop never cancels a reservation of at most this size, so point reads and small writes always work.
+/// A reservation of at most this size is never canceled under memory pressure, so that single-row reads and small
+/// writes keep working.
 const NEVER_CANCELED_BYTES: usize = 16 * 1024;
 
-/// The limit before [`set_limit`] is called. Sums of reservations cannot overflow below it.
+/// The memory limit until [`set_limit`] is called. It is effectively unlimited, but low enough that adding up
+/// reservations cannot overflow.
 const UNLIMITED: usize = usize::MAX / 4;
 
 /// A part of the node's memory that is set aside for one purpose.
@@ -55,12 +58,14 @@ impl Share {
         Self::Caches,
     ];
 
-    /// Returns the share's name and its percentage of the limit. The remaining 20% is for code, thread stacks and
-    /// sockets.
+    /// Returns the share's name and its percentage of the memory limit. The percentages add up to 80. The remaining 20%
+    /// is for program code, thread stacks and sockets.
     ///
-    /// * Seven eighths of `Results` exceed `Apply`. Storing a value and returning it both take two copies, so a node
-    ///   can return what it could store.
-    /// * `Writes` holds two copies of everything in `QueuedWrites` or `Transactions`, so both fit in a proposal.
+    /// * The largest reservation from `Results`, which is seven eighths of that share, is larger than `Apply`. Storing
+    ///   a value and returning it each need memory for two copies, so a node can return any value that it was able to
+    ///   store.
+    /// * `Writes` is large enough for two copies of everything in `QueuedWrites` or in `Transactions`, so the content
+    ///   of either share fits in a proposal.
     const fn definition(self) -> (&'static str, usize) {
         match self {
             Self::Headers => ("headers", 1),
@@ -101,7 +106,8 @@ impl Share {
         reservation.try_resize(bytes).map(|()| reservation)
     }
 
-    /// Counts `data` toward this share until the returned bytes are dropped; see [`Reservation::into_bytes`].
+    /// Converts `data` to `Bytes` and counts its size toward this share until the returned bytes are dropped; see
+    /// [`Reservation::into_bytes`].
     pub fn track(self, data: Vec<u8>) -> Bytes {
         Reservation::new(self).into_bytes(data)
     }
@@ -122,7 +128,7 @@ pub struct Exhausted {
     pub is_too_large: bool,
 }
 
-/// The limit and the bytes reserved from each share.
+/// The memory limit of the process, and the number of bytes that are reserved from each [`Share`].
 #[derive(Debug)]
 pub(crate) struct MemoryPool {
     limit: AtomicUsize,
@@ -162,13 +168,13 @@ impl MemoryPool {
         self.limit.load(Relaxed) / 100 * share.definition().1
     }
 
-    /// Returns how far reservations that are not small may fill `share`.
+    /// Returns the number of bytes of `share` that reservations larger than [`SMALL_BYTES`] may fill.
     fn large_limit(&self, share: Share) -> usize {
         self.share_limit(share) / 8 * 7
     }
 
-    /// Cancels the largest requests. Each call halves the size above which a reservation is canceled, so repeated calls
-    /// reach smaller and smaller requests.
+    /// Cancels the largest reservations, which makes the requests that own them fail. Each call halves the size
+    /// threshold for cancellation, so repeated calls cancel progressively smaller reservations.
     pub(crate) fn increase_pressure(&self) {
         let previous = self.cancel_above.load(Relaxed).min(self.limit.load(Relaxed) / 4);
         self.cancel_above
@@ -225,7 +231,8 @@ impl Reservation {
         }
         let (pool, more) = (self.pool, bytes - self.bytes);
         let fill_max = match pool.cancel_above.load(Relaxed) {
-            // The work has been done, and dropping a tiny result would only hide its outcome from the client.
+            // Always grant memory for a very small result. The statement has already been executed, so denying the
+            // reservation would only hide the outcome from the client.
             _ if bytes <= NEVER_CANCELED_BYTES && self.share == Share::Results => usize::MAX,
             cancel_above if bytes <= SMALL_BYTES.min(cancel_above) => pool.share_limit(self.share),
             usize::MAX => pool.large_limit(self.share),
@@ -247,8 +254,8 @@ impl Reservation {
         self.try_resize(self.bytes.saturating_add(bytes))
     }
 
-    /// Fails if the backstop has canceled this reservation. Work that can run for a long time without growing its
-    /// reservation calls this periodically.
+    /// Fails if this reservation has been canceled because the process is near its memory limit. Work that can run for
+    /// a long time without growing its reservation calls this periodically.
     pub fn check_canceled(&self) -> Result<(), Exhausted> {
         match self.bytes > self.pool.cancel_above.load(Relaxed) {
             true => Err(self.denial(self.bytes)),
@@ -256,8 +263,9 @@ impl Reservation {
         }
     }
 
-    /// Resizes the reservation to the length of `data`, and keeps it until the returned bytes are dropped. Small data
-    /// is not counted, which saves an allocation for most responses.
+    /// Converts `data` to `Bytes` that own this reservation. The reservation is resized to the length of `data`, and is
+    /// released when the returned bytes are dropped. Data of up to 64 KiB is not counted toward the share, which saves
+    /// an allocation for most responses.
     pub fn into_bytes(mut self, data: Vec<u8>) -> Bytes {
         if data.len() <= SMALL_BYTES {
             return data.into();

@@ -146,7 +146,7 @@ impl TcpTransport {
     }
 
     /// Exchanges hello messages and authenticates both sides. Returns the encryption keys for a connection on the
-    /// admission channel, and `None` for other channels.
+    /// admission channel (which carries join and bootstrap requests), and `None` for other channels.
     async fn handshake<S>(&self, socket: &mut S, channel: Channel) -> Result<Option<FrameKeys>, ConnectionError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -298,7 +298,8 @@ impl PeerListener {
         self.socket.local_addr()
     }
 
-    /// Accepts connections forever. `accept` is called with each connection's duplex, and must not block.
+    /// Accepts connections forever. `accept` is called with the channel, the [`Duplex`] (frame stream) and the peer's
+    /// address of each connection, and must not block.
     ///
     /// Dropping the future closes the port and every connection that it accepted.
     pub fn serve(self, accept: impl Fn(Channel, Duplex, SocketAddr) + Send + Sync + 'static) -> BoxFuture<'static, ()> {
@@ -410,7 +411,8 @@ impl ListenerState {
         let (reader, writer) = tokio::io::split(socket);
         let transfer = transfer_frames(reader, writer, channel, queues);
         if channel == Channel::Bulk {
-            // The socket stays registered with this runtime, but the work, mainly encryption, runs on the bulk runtime.
+            // With TLS, the socket stays registered with the current Tokio runtime. Only the CPU work, mainly
+            // encryption, moves to the runtime for bulk transfers.
             return slot
                 .run(async { run_on_runtime(&(self.bulk)(), transfer).await? })
                 .await;
@@ -511,7 +513,7 @@ struct UnauthenticatedPool(Arc<Mutex<Vec<PoolEntry>>>);
 #[derive(Debug)]
 struct PoolEntry {
     from: IpAddr,
-    /// Notified when the connection is evicted. The address of this `Arc` also identifies the connection.
+    /// Notified when the connection is evicted. The pointer value of this `Arc` also identifies the connection's entry.
     evict: Arc<Notify>,
 }
 
@@ -629,7 +631,8 @@ pub(crate) struct Queues {
 
 #[cfg(test)]
 impl Queues {
-    /// Converts the queues into the other end of an in-memory stream.
+    /// Converts the queues into a [`Duplex`] that is connected directly to the original `Duplex`, without a socket in
+    /// between.
     pub fn into_duplex(self) -> Duplex {
         Duplex {
             tx: self.incoming,
@@ -646,7 +649,8 @@ enum ReadEnd {
     Local,
 }
 
-/// Creates a duplex, and the opposite ends of its queues for the socket task.
+/// Creates a [`Duplex`] for `channel`. Also returns the opposite ends of its two queues, for the task that reads and
+/// writes the socket.
 pub(crate) fn create_duplex(channel: Channel) -> (Duplex, Queues) {
     let frames_max = match channel {
         Channel::Bulk => BULK_QUEUED_FRAMES_MAX,

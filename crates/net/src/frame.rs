@@ -19,14 +19,14 @@ use bytes::{Bytes, BytesMut};
 
 use crate::{Channel, FRAME_BYTES_MAX};
 
-/// Size of an encoded hello.
+/// Size of an encoded [`Hello`], the first message on a connection.
 pub const HELLO_BYTES: usize = 20;
 
 /// Size of a frame header.
 pub const HEADER_BYTES: usize = 8;
 
 /// The newest protocol version that this release supports. To allow rolling upgrades, the preceding version is also
-/// supported if any release used it (invariant D11).
+/// supported, unless no release ever used it (invariant D11).
 pub const VERSION_NEWEST: u8 = 2;
 
 /// The oldest protocol version that any release has used.
@@ -70,8 +70,8 @@ pub enum ConnectionError {
     /// The peer belongs to another cluster.
     #[error(
         "peer belongs to cluster {remote:016x}, but this node belongs to cluster {local:016x}; check the addresses \
-         of both nodes; to move a node to another cluster, keep its current data directory and start the node with \
-         a new one"
+         of both nodes; to move a node to another cluster, start the node with a new, empty data directory, and \
+         keep its current data directory as a backup"
     )]
     ClusterMismatch {
         /// The peer's cluster ID.
@@ -89,16 +89,16 @@ pub enum ConnectionError {
     #[error("peer's secret does not match this node's -cluster-secret-file")]
     SecretMismatch,
     /// The listener has reached its connection limit.
-    #[error("too many connections")]
+    #[error("too many connections on the inter-node port")]
     TooManyConnections,
     /// Only one of the nodes has a `-cluster-secret-file`.
     #[error("only one of the two nodes has a -cluster-secret-file; configure the same secret on all nodes")]
     MissingSecretFile,
     /// The hello specifies a channel that this release does not know.
-    #[error("unknown channel {0}")]
+    #[error("unknown channel {0} (connection type) in handshake message")]
     UnknownChannel(u8),
     /// A frame exceeds its channel's size limit.
-    #[error("frame of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
+    #[error("inter-node message of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
     TooLong {
         /// The frame's length, from its header or its payload.
         bytes: usize,
@@ -106,7 +106,7 @@ pub enum ConnectionError {
         bytes_max: usize,
     },
     /// A frame is corrupt.
-    #[error("checksum mismatch in frame of {0} bytes")]
+    #[error("checksum mismatch in an inter-node message of {0} bytes")]
     Checksum(usize),
     /// The connection closed in the middle of a frame.
     #[error("connection closed after {0} bytes of an incomplete frame")]
@@ -118,7 +118,7 @@ pub enum ConnectionError {
     )]
     NoHello,
     /// The peer did not authenticate in time.
-    #[error("authentication timed out")]
+    #[error("authentication timed out on an inter-node connection")]
     AuthTimeout,
     /// An unauthenticated connection was closed to free its slot for a newer connection.
     #[error("connection was closed because too many connections are waiting to authenticate")]
@@ -127,7 +127,7 @@ pub enum ConnectionError {
     #[error("TLS: {0}")]
     Tls(io::Error),
     /// The socket failed.
-    #[error("socket: {0}")]
+    #[error("socket error: {0}")]
     Io(#[from] io::Error),
 }
 
@@ -323,8 +323,9 @@ impl FrameDecoder {
             .next_payload_length()
             .map_or(0, |length| (HEADER_BYTES + length).saturating_sub(buffered));
         if spare < READ_BUFFER_SPARE_BYTES_MIN.max(missing.min(READ_BUFFER_BYTES)) {
-            // Grow the buffer to at most twice its content, or by one read for a small buffer. The total cost of
-            // copying then stays linear, and a forged length cannot force a large allocation.
+            // Grow the buffer to at most twice the size of its content, or by `READ_BUFFER_BYTES` if that is more.
+            // Doubling keeps the total cost of copying linear. Because growth is limited by the bytes actually
+            // received, a forged length in a frame header cannot force a large allocation.
             self.buffer.reserve(missing.min(buffered).max(READ_BUFFER_BYTES));
         }
         &mut self.buffer

@@ -65,14 +65,15 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Channel {
-    /// Votes, pre-votes, heartbeats, leadership transfers and read indexes. Each request has one response, in order.
+    /// Raft votes, pre-votes, heartbeats, leadership transfers, and read index requests for linearizable reads. Each
+    /// request has one response, and responses arrive in request order.
     Control = 1,
     /// Pipelined log appends. Responses arrive in request order.
     Append = 2,
-    /// Snapshots.
+    /// Snapshot transfers.
     Bulk = 3,
-    /// RPCs between cluster members: forwarded operations, joins and node descriptions. The `cluster` crate serves this
-    /// channel, rather than the store.
+    /// RPCs between cluster members: operations that are forwarded to another node, join requests, and requests for
+    /// information about a node. The `cluster` crate serves this channel, rather than the `store` crate.
     Service = 4,
     /// Join and bootstrap requests between nodes that do not share a cluster yet. This is the only channel that accepts
     /// unauthenticated peers, whose connections are closed after a few seconds. The `cluster` crate serves this
@@ -138,7 +139,7 @@ impl ClusterId {
 pub struct ListenerCounters {
     /// Connections accepted after a successful handshake.
     pub connections_handled: AtomicU64,
-    /// Connections whose hello specified an unknown channel.
+    /// Number of connections that specified an unknown [`Channel`] in their handshake.
     pub unregistered_handlers: AtomicU64,
     /// Number of times the TLS certificate was loaded.
     pub tls_cert_fetched: AtomicU64,
@@ -227,9 +228,9 @@ fn bind_dual_stack(port: u16) -> io::Result<TcpListener> {
 #[cfg(debug_assertions)]
 const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
 
-/// Returns how many releases ahead of its real version this process simulates being, so that tests can run
-/// mixed-version clusters (invariant D11). Tests set the number in the `QUORLITE_TEST_RELEASES_AHEAD` environment
-/// variable. `scripts/nomutations` verifies that release builds do not contain this code.
+/// Returns how many releases newer this process pretends to be, so that tests can run mixed-version clusters (invariant
+/// D11). Tests set the number in the `QUORLITE_TEST_RELEASES_AHEAD` environment variable. `scripts/nomutations`
+/// verifies that release builds do not contain this code.
 #[cfg(debug_assertions)]
 fn simulated_release_offset() -> u8 {
     static RELEASES: LazyLock<u8> = LazyLock::new(|| {

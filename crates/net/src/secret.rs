@@ -78,8 +78,8 @@ struct SharedSecrets {
     generated: RwLock<Option<ClusterSecret>>,
 }
 
-/// One end of a connection. Each proof covers the side that sent it, so an attacker cannot authenticate by echoing a
-/// node's own proof (a reflection attack).
+/// One end of a connection. The sender's side is part of the data that each proof signs, so an attacker cannot
+/// authenticate by echoing a node's own proof (a reflection attack).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Side {
     Dialer = 1,
@@ -192,7 +192,7 @@ impl NodeSecrets {
     }
 }
 
-/// The handshake data that a proof authenticates.
+/// The handshake data that each side signs with HMAC to prove that it has the secret.
 struct Transcript {
     channel: Channel,
     listener: Block,
@@ -249,8 +249,8 @@ where
     }
     socket.write_all(&message).await?;
     let mut proof = Block::default();
-    // A listener that rejects the proofs closes the connection. Defer the read error, so that `check_access` can report
-    // the more specific cause.
+    // A listener that rejects the proofs closes the connection, which makes this read fail. Do not return the read
+    // error yet, so that `check_access` can report the more specific cause.
     let has_response = socket.read_exact(&mut proof).await.is_ok();
     if has_response && proof == TOO_MANY_CONNECTIONS_MARKER {
         return Err(ConnectionError::TooManyConnections);

@@ -96,7 +96,7 @@ pub enum Error {
         what: &'static str,
     },
     /// The server name to verify is invalid.
-    #[error("{0} is neither a host name nor an IP address")]
+    #[error("invalid TLS server name: {0} is neither a host name nor an IP address")]
     ServerName(String),
 }
 
@@ -347,7 +347,7 @@ impl TrustStore {
             let errors: Vec<String> = found.errors.iter().map(ToString::to_string).collect();
             warn!(
                 errors = errors.join("; "),
-                "no system CA certificates found; peers cannot be verified without a CA file"
+                "no system CA certificates found; peers cannot be verified unless you configure a CA certificate file"
             );
         }
         Self::new(roots, Vec::new())

@@ -31,7 +31,7 @@ impl TlsSettings {
         reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
     )]
     pub fn configure_client(&self, mut url: Url) -> Result<(ClientBuilder, Url), String> {
-        // An error only means that a provider is already installed.
+        // Installing the cryptography provider fails only if one is already installed, so the error can be ignored.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut builder = Client::builder().no_proxy();
         match (&self.certificate, &self.key) {

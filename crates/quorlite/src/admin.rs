@@ -127,7 +127,10 @@ impl RollingRestart {
                     )
                 }
                 Ok(_) if started.elapsed() > self.timeout => {
-                    bail!("{id}: the command did not restart the node; its start time is still {old_start_time}")
+                    bail!(
+                        "{id}: the command did not restart the node; the node's start time is still \
+                         {old_start_time}; check the value of --command"
+                    )
                 }
                 Ok(_) | Err(_) => self.client.sleep(POLL_INTERVAL)?,
             }

@@ -90,7 +90,7 @@ impl ConnectionArguments {
                 let (first, others) = hosts.split_once(',').unwrap_or((hosts, ""));
                 let (host, host_port) = split_host_port(first).map_err(invalid)?;
                 if host_port.is_some() && port.is_some() && host_port != port {
-                    return Err(invalid("the port conflicts with --port"));
+                    return Err(invalid("the port in this address conflicts with --port"));
                 }
                 let port = port.unwrap_or(PORT_DEFAULT);
                 let mut endpoints = Endpoints::new(scheme.unwrap_or(Scheme::Http), host, host_port.unwrap_or(port));

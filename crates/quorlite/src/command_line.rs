@@ -29,7 +29,7 @@ pub enum Command {
     Bench(bench::BenchOptions),
     /// Print a man page or a tab completion script.
     Generate {
-        /// What to print.
+        /// What to print: the man page, or the completion script for a shell.
         #[arg(value_parser = ["man", "bash", "zsh", "fish"])]
         format: String,
         /// Print the man page of this subcommand.
@@ -52,7 +52,7 @@ pub fn run_subcommand() -> anyhow::Result<ExitCode> {
         Some(Command::RollingRestart(arguments)) => admin::run_rolling_restart_command(&arguments),
         Some(Command::Run(arguments)) => run::main(arguments),
         Some(Command::Settings(arguments)) => admin::run_settings_command(&arguments),
-        None => unreachable!("the first argument is the name of a subcommand"),
+        None => unreachable!("`run_subcommand` is called only if the first argument is the name of a subcommand"),
     }
 }
 

@@ -63,10 +63,10 @@ struct ApplicationArguments {
     /// Address that other machines use to reach the application (default: auto-detected).
     #[arg(long, value_name = "HOST[:PORT]")]
     address: Option<String>,
-    /// Replace the cluster's files with the changed files in the data directory.
+    /// Replace all of the application's files in the cluster with the contents of the local data directory.
     #[arg(long)]
     import: bool,
-    /// Move the changed files in the data directory to .quorlite/kept-TIME, and use the cluster's files.
+    /// Use the cluster's files, and move any local files that differ from them to .quorlite/kept-TIME.
     #[arg(long, conflicts_with = "import")]
     discard: bool,
     /// The application's command line, e.g. -- ./notes serve.
@@ -78,7 +78,7 @@ struct ApplicationArguments {
 enum Operation {
     /// List the applications, with their active and standby machines.
     Status {
-        /// Print Prometheus metrics.
+        /// Print the status as Prometheus metrics.
         #[arg(long)]
         metrics: bool,
     },
@@ -112,7 +112,7 @@ fn parse_exclude_pattern(pattern: &str) -> Result<String, &'static str> {
     let is_valid = pattern.contains(|c| !matches!(c, '/' | '.')) && !pattern.contains("../");
     is_valid
         .then(|| pattern.to_owned())
-        .ok_or("name a path inside the data directory")
+        .ok_or("the pattern must name a path inside the data directory")
 }
 
 /// Runs `quorlite run`.

@@ -1,5 +1,5 @@
-//! What the shell knows about SQL beyond the `sql` crate: quoting, keywords for highlighting and completion, and the
-//! position of an error in a statement.
+//! SQL helpers that only the shell needs, in addition to the `sql` crate: quoting, keywords for highlighting and
+//! completion, and finding the position of an error in a statement.
 
 use sql::{SplitState, StatementKind, TokenKind, begins_with, classify, is_one_of, lex, split_statements, tokenize};
 
@@ -84,15 +84,16 @@ pub fn is_blank(text: &str) -> bool {
     lex(text).all(|token| token.kind.is_blank())
 }
 
-/// PostgreSQL's words after BEGIN or START. The shell accepts and ignores them, except for `READ ONLY`.
+/// The tokens that PostgreSQL allows after BEGIN or START, e.g. in `BEGIN ISOLATION LEVEL SERIALIZABLE`. The shell
+/// accepts and ignores them, except for `READ ONLY`, which begins a read-only transaction.
 #[rustfmt::skip]
 const POSTGRESQL_BEGIN_WORDS: &[&str] = &[
     ",", "COMMITTED", "DEFERRABLE", "ISOLATION", "LEVEL", "NOT", "ONLY", "READ", "REPEATABLE", "SERIALIZABLE",
     "TRANSACTION", "UNCOMMITTED", "WORK", "WRITE",
 ];
 
-/// Translates PostgreSQL's transaction control, such as `START TRANSACTION` or `COMMIT WORK`, to SQLite's. Returns any
-/// other statement unchanged.
+/// Translates a PostgreSQL transaction control statement, such as `START TRANSACTION` or `COMMIT WORK`, to SQLite
+/// syntax. Returns any other statement unchanged.
 pub fn to_sqlite_syntax(statement: &str) -> &str {
     let rest_is_in = |known: &[&str]| tokenize(statement).skip(1).all(|word| is_one_of(word, known));
     let verb = tokenize(statement).next().unwrap_or_default();
@@ -122,7 +123,8 @@ pub fn changes_schema(statement: &str) -> bool {
     begins_with(statement, &["CREATE", "DROP", "ALTER"])
 }
 
-/// Returns whether a user who may only read can be expected to run every statement in `text`.
+/// Returns whether every statement in `text` appears to be a query, or to read or change a session setting. A read-only
+/// user can be expected to have permission to run such statements.
 pub fn looks_like_query(text: &str) -> bool {
     split_statements(text).all(|statement| {
         matches!(

@@ -1,16 +1,19 @@
-//! The server's allocator, which returns freed memory to the kernel soon enough for a small memory limit.
+//! The server's allocator, which returns freed memory to the kernel promptly, so that a node can run under a small
+//! memory limit.
 //!
-//! mimalloc is fast for small blocks, but keeps freed memory for a second and copies a block to enlarge it. A burst of
-//! uploads would occupy several times the memory that the budget has granted. Large blocks therefore come from the
-//! system allocator, which can enlarge them in place, and lets any thread return their memory to the kernel.
+//! mimalloc is fast for small blocks, but it retains freed memory for one second, and it copies a block to enlarge it.
+//! With mimalloc alone, a burst of uploads would occupy several times the memory that the node's memory budget has
+//! granted to them. Large blocks therefore come from the system allocator, which can enlarge them in place, and lets
+//! any thread return their memory to the kernel.
 #![allow(unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 
 use mimalloc::MiMalloc;
 
-/// Blocks of at least this size come from the system allocator. For larger blocks, mimalloc keeps a page of 4 MiB per
-/// size class and thread, which no other thread can release. Those pages filled 75 MB of an idle node with 128 MB.
+/// Blocks of at least this size come from the system allocator. For such blocks, mimalloc would keep one 4 MiB page per
+/// size class and thread, which no other thread can release. On an idle node with 128 MB of memory, those pages
+/// occupied 75 MB.
 const LARGE_BYTES_MIN: usize = 80 << 10;
 
 /// Allocates small blocks with mimalloc and large blocks with the system allocator.

@@ -23,11 +23,11 @@ mod tests;
 /// The validated configuration of a server process.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Store settings.
+    /// Settings for the store, which manages the Raft log and the database.
     pub store: store::config::Config,
     /// Paths of SQLite extensions: shared libraries, or directories and archives that contain them.
     pub extension_paths: Vec<PathBuf>,
-    /// Service layer settings.
+    /// Settings for the service layer, which executes client requests on top of the store.
     pub service: service::ServiceOptions,
     /// The path to the users file. `None` disables authentication.
     pub users_file: Option<PathBuf>,
@@ -150,7 +150,8 @@ impl Config {
         }
     }
 
-    /// Replaces port 0 in each address with the port that the operating system has chosen.
+    /// Replaces port 0 in the configured HTTP and Raft addresses with `http_port` and `raft_port`, the ports that the
+    /// operating system assigned to the listeners.
     pub fn use_bound_ports(&mut self, http_port: u16, raft_port: u16) {
         for (address, port) in [
             (&mut self.http.bind, http_port),

@@ -377,8 +377,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("join", Text, "", "comma-separated Raft addresses (host:port) of the nodes to contact when joining or bootstrapping a cluster"),
     supported_flag("join-attempts", Int, "5", "number of attempts to join the cluster before exiting; each attempt tries every -join address"),
     supported_flag("join-interval", Duration, "3s", "delay between join attempts"),
-    supported_flag("cluster-secret-file", Text, "", "path to a file with a pre-shared secret that a node must have in order to join the cluster; this is in \
-         addition to the internal secret that every cluster generates"),
+    supported_flag("cluster-secret-file", Text, "", "path to a file with a pre-shared secret that a node must have in order to join the cluster; separate from \
+         the internal secret that every cluster generates"),
     supported_flag("join-as", Text, "", "user from the -auth file whose credentials this node uses to join and leave the cluster"),
     supported_flag("bootstrap-expect", Int, "0", "number of nodes that must find each other before they bootstrap a new cluster together; 0 disables waiting \
          for other nodes"),
@@ -415,7 +415,8 @@ pub const ALL_FLAGS: &[Flag] = &[
          0 disables scheduled checks"),
     supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),
     supported_flag("db-write-timeout", Duration, "1m0s", "default limit on the execution time of a write request; does not apply to loads or to a single statement such as CREATE INDEX, ALTER, DROP or VACUUM; 0 means no limit"),
-    supported_flag("db-write-timeout-max", Duration, "0s", "upper limit on the execution time of every write request except VACUUM and loads, regardless of db_timeout; 0 means no limit"),
+    supported_flag("db-write-timeout-max", Duration, "0s", "upper limit on the execution time of every write request except VACUUM and loads, even if the request sets \
+         a higher db_timeout; 0 means no limit"),
     supported_flag("idempotency-age-max", Duration, "24h0m0s", "retention period for idempotency keys"),
     supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
          removed first"),
@@ -456,7 +457,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     flag_with_support("otlp-key", Text, "", "path to the private key for -otlp-cert", OTLP_IGNORED),
     flag_with_support("cpu-profile", Text, "", "path to write a CPU profile to", PROFILING_UNSUPPORTED),
     flag_with_support("mem-profile", Text, "", "path to write a memory profile to", PROFILING_UNSUPPORTED),
-    supported_flag("memory-limit", Uint, "0", "memory that this node may use in bytes; 0 uses the cgroup limit or the machine's memory, whichever is lower"),
+    supported_flag("memory-limit", Uint, "0", "maximum memory in bytes that this node may use; 0 uses the cgroup limit or the machine's memory, whichever \
+         is lower"),
     flag_with_support("trace-profile", Text, "", "path to write an execution trace to", PROFILING_UNSUPPORTED),
 ];
 

@@ -40,7 +40,8 @@ impl Clock for WallClock {
     }
 }
 
-/// Returns this machine's boot ID, which is empty if it cannot be read.
+/// Returns the identity of this machine, which consists of the kernel's boot ID. The boot ID is empty if it cannot be
+/// read.
 pub fn detect_machine() -> HostMachine {
     HostMachine {
         boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
@@ -174,8 +175,9 @@ pub const SIGTERM: &str = "SIGTERM";
 
 /// Handlers for the graceful shutdown signals, SIGTERM and SIGINT.
 pub struct ShutdownSignals {
-    /// Records that the process is exiting intentionally. It is notified of each signal, so that the next startup does
-    /// not mistake the exit for a crash caused by the log entry that was being applied.
+    /// The crash guard, which detects writes that crash the process. It is notified of each shutdown signal, so that
+    /// the next startup does not mistake an intentional exit for a crash caused by the log entry that was being
+    /// applied.
     guard: Arc<CrashGuard>,
     terminate: Signal,
     interrupt: Signal,

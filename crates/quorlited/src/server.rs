@@ -71,8 +71,8 @@ const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How often an `-ephemeral` node checks whether it is ready, so that it can print its URL.
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The node accepts one HTTP connection for this many bytes of its memory limit. Connections have buffers and small
-/// requests that no share of the memory budget covers.
+/// The number of HTTP connections is limited to the memory limit divided by this value, e.g. 1,024 connections for 128
+/// MiB. The limit is needed because the memory budget does not track connection buffers or small requests.
 const MEMORY_BYTES_PER_CONNECTION: usize = 128 * 1024;
 
 /// The components of a running server.
@@ -190,7 +190,9 @@ fn apply_resource_limits(config: &mut Config) -> Result<FileDescriptorBudget> {
         memory::set_limit(bytes);
     }
     memory::start_backstop(allocator::release_free_memory).map_err(could_not("start the memory monitor"))?;
-    // A committed entry cannot be rejected, so it may exceed its share. The backstop then makes room for it.
+    // A committed entry cannot be rejected, so applying it may use up to half of the memory limit, even if that exceeds
+    // the memory budgeted for writes. If memory then runs low, the memory monitor that was started above cancels the
+    // largest requests.
     config.store.limits.entry_memory_max = i64::try_from(memory::limit() / 2).unwrap_or(i64::MAX);
     fd_budget.http = fd_budget.http.min(memory::limit() / MEMORY_BYTES_PER_CONNECTION);
     config.limit_readers(fd_budget.readers.min(PageCacheBudget::for_readers().connections_max));
@@ -243,7 +245,8 @@ async fn open_store(
         name = signals.next() => return Err(interrupted_error(name)),
     };
     if let Err(error) = CrashGuard::record_fatal_signals(dir) {
-        warn!(%error, "could not install crash handlers; a write that crashes the process may not be recognized");
+        warn!(%error, "could not install crash handlers; if a write crashes the process, the node may be unable to identify \
+             that write as the cause");
     }
     recover::create_peers_file_dir(dir)?;
     // Rename `peers.json` only if the store has just applied it. A file that an operator created after the read above
@@ -263,7 +266,8 @@ enum StopReason {
 }
 
 impl RunningServer {
-    /// Joins, bootstraps or resumes a cluster, and then serves until a signal or a fatal error.
+    /// Joins, bootstraps or resumes a cluster, and then serves requests until a shutdown signal arrives or a fatal
+    /// error occurs.
     async fn serve(&self, pending_join: PendingJoin, config: &Config, signals: &mut ShutdownSignals) -> StopReason {
         let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
         tokio::select! {
@@ -461,7 +465,8 @@ impl Listeners {
     }
 }
 
-/// Accepts connections from other nodes and dispatches them by channel, until the task is aborted.
+/// Accepts connections from other nodes until the task is aborted. Passes each connection to the handler for its
+/// channel, which identifies the type of traffic, e.g. Raft messages or join requests.
 async fn serve_inter_node(listener: net::PeerListener, node: Node, server: PeerServer) {
     let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| match channel {
         Channel::Service | Channel::Admission => {
@@ -573,7 +578,7 @@ fn could_not<E: Display>(operation: impl Display) -> impl FnOnce(E) -> Error {
     move |error| anyhow!("could not {operation}: {error}")
 }
 
-/// Converts an error whose message does not include its causes.
+/// Converts `error` into an [`Error`] whose message includes the messages of all its causes.
 fn with_causes(error: impl std::error::Error) -> Error {
     Error::msg(error_chain(&error))
 }

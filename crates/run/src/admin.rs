@@ -21,7 +21,8 @@ use crate::supervisor::{LEASE_DURATION, POLL_INTERVAL};
 const MOVE_TIMEOUT: Duration = Duration::from_secs(300);
 /// `move` selects only standbys that have reported their progress within this many seconds.
 const STANDBY_AGE_SECS_MAX: i64 = 15;
-/// How often `export` starts over because the running application has replaced a file during the download.
+/// Maximum number of download attempts for `export`. It starts over if the running application has replaced a file
+/// during the download.
 const EXPORT_ATTEMPTS_MAX: usize = 20;
 
 const APPLICATIONS_QUERY: &str = "\
@@ -182,13 +183,14 @@ pub fn move_application(nodes: &NodePool, name: &str, to: Option<&str>) -> Resul
             return Ok(format!("moved {name} to {wanted} ({})\n", text_column(standby, 2)));
         } else if now.epoch != before.epoch {
             return Err(Error::Precondition(format!(
-                "{wanted} did not respond, so {machine} took over {name} instead"
+                "standby {wanted} did not respond, so {machine} took over {name} instead"
             )));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
     Err(Error::Precondition(format!(
-        "{name} has not moved yet; check that the application exits on SIGTERM, and watch `quorlite run status`"
+        "{name} has not moved to the standby yet; check that the application exits on SIGTERM, and monitor the move \
+         with `quorlite run status`"
     )))
 }
 
@@ -211,7 +213,8 @@ pub fn export_application(nodes: &NodePool, name: &str, dir: &Path) -> Result<St
         root: dir.to_owned(),
         excludes: Vec::new(),
     };
-    // Download the databases first, so that every small file that a row refers to is already in the manifest.
+    // Download the databases before the manifest. A small file is stored before any database row that refers to it, so
+    // the manifest then contains every such file.
     let copy = LocalCopy::fetch_with_retry(&cluster, app, &state_dir.join("copy"))?;
     for _ in 0..EXPORT_ATTEMPTS_MAX {
         let manifest = fetch_manifest(&cluster, app)?;
@@ -252,8 +255,9 @@ pub fn export_application(nodes: &NodePool, name: &str, dir: &Path) -> Result<St
 pub fn remove_application(nodes: &NodePool, name: &str) -> Result<String, Error> {
     let cluster = ClusterClient::new(nodes)?;
     let app = find_application(&cluster, name)?.id;
-    // A negative epoch fences the last owner and prevents takeovers. If this command is interrupted, the partly deleted
-    // application therefore cannot be started, and the command can be repeated.
+    // Set the epoch (the owner's fencing token) to a negative value, which blocks writes from the last owner and
+    // prevents takeovers. If this command is interrupted, the partly deleted application therefore cannot be started,
+    // and the command can be repeated.
     let fence = [json!([
         "UPDATE quorlite_run_app SET epoch=-1 WHERE id=? AND owner IS NULL",
         app
@@ -291,7 +295,8 @@ fn read_with_retry(cluster: &ClusterClient, app: i64) -> Result<Application, Clu
     with_retry(|| read_application(cluster, app))
 }
 
-/// Returns whether the owner in `seen` sends a heartbeat before its lease expires.
+/// Waits for up to one lease duration, and returns whether the application's owner has sent a heartbeat since the row
+/// `seen` was read.
 fn has_live_owner(cluster: &ClusterClient, seen: &Application) -> Result<bool, ClusterError> {
     let deadline = Instant::now() + LEASE_DURATION;
     while !seen.owner.is_empty() && Instant::now() < deadline {

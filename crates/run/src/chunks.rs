@@ -23,9 +23,10 @@ const CHUNKS_PER_REQUEST: usize = 32;
 /// Number of entries or hashes that are listed per request.
 const ROWS_PER_REQUEST: usize = 2000;
 
-/// Returns the statement that stores `entry` at `path`, or deletes the path if `entry` is `None`.
+/// Returns the statement that stores `entry` at `path` in the cluster's manifest, or deletes the path if `entry` is
+/// `None`.
 pub fn entry_statement(app: i64, path: &Path, entry: Option<&Entry>) -> JsonStatement {
-    // The leading slash keeps the key of the data directory itself from being empty.
+    // The data directory itself has an empty path. Prefix a slash, so that no key is empty.
     let key = encode_blob(&[b"/", path.as_os_str().as_bytes()].concat());
     let entry = entry.map(|entry| json!(entry).to_string());
     match entry {
@@ -43,7 +44,7 @@ pub fn fetch_manifest(cluster: &ClusterClient, app: i64) -> Result<Manifest, Clu
         let path = PathBuf::from(OsStr::from_bytes(decode_blob(&row[0])?.get(1..).unwrap_or_default()));
         let entry = serde_json::from_str(row[1].as_str().unwrap_or_default());
         let entry: Entry = entry.map_err(|error| corrupt(error.to_string()))?;
-        // Hashes are used as file names in the cache.
+        // Reject path traversal. Check the hashes too, because they are used as file names in the chunk cache.
         if !is_contained(&path) || entry.chunks.iter().any(|hash| hash.contains(['/', '.'])) {
             return Err(corrupt(format!(
                 "the entry for {} refers to another directory",
@@ -86,9 +87,10 @@ fn list_rows(
 pub struct ChunkUpload {
     /// The application's ID and the owner's epoch.
     lease: (i64, i64),
-    /// Hashes of all chunks that were added.
+    /// Hashes of all chunks that were passed to [`ChunkUpload::add`].
     pub hashes: BTreeSet<String>,
-    /// The batch that has not been sent yet. The caller must execute it.
+    /// The statements of the batch that has not been sent yet. The caller must execute them, or call
+    /// [`ChunkUpload::flush`].
     pub unsent: Vec<JsonStatement>,
     unsent_bytes: usize,
 }
@@ -171,7 +173,8 @@ impl ChunkCache {
         Ok(is_complete)
     }
 
-    /// Returns the data of a chunk. The cache is never fsynced, so a corrupt chunk is downloaded again.
+    /// Returns the data of a chunk. The cache is never fsynced, so a crash can corrupt a cached chunk. Such a chunk is
+    /// downloaded again.
     pub fn read(&self, cluster: &ClusterClient, hash: &String) -> Result<Vec<u8>, Error> {
         let read = || {
             std::fs::read(self.dir.join(hash))

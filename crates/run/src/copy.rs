@@ -342,7 +342,7 @@ impl LocalCopy {
                 ..PendingRows::default()
             };
         }
-        // A row without a file marks a takeover or a change to the manifest.
+        // A log row without a file ID contains no pages. It marks a takeover or a change to the manifest.
         if !row[3].is_null() {
             let (file, body) = (integer_column(row, 3), decode_blob(&row[4])?);
             if !self.files.contains_key(&file) {

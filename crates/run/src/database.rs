@@ -12,7 +12,7 @@ use crate::wal::{PendingWrite, WalTracker, read_at};
 pub const DATABASE_MAGIC: &[u8] = b"SQLite format 3\0";
 /// First bytes of a rollback journal.
 const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
-/// Suffixes of the files that belong to a database.
+/// Suffixes of a database's auxiliary files: its WAL, WAL index and rollback journal.
 pub const AUXILIARY_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// The role of a file according to SQLite's naming conventions, with the path of the database that it belongs to.
@@ -98,8 +98,9 @@ fn starts_with(location: &Path, magic: &[u8]) -> bool {
         && start == magic
 }
 
-/// Returns the chunk hashes that the database at `location` would have after a checkpoint. Unlike the hashes of the
-/// file, they do not change when another program only opens and closes the database.
+/// Returns the chunk hashes that the database at `location` would have after a checkpoint. If another program only
+/// opens and closes the database, SQLite may checkpoint the WAL. That changes the hashes of the raw file, but not the
+/// hashes that this function returns.
 pub fn hash_database(location: &Path) -> io::Result<Vec<String>> {
     let view = DatabaseView::open(location)?;
     if view.newer.is_none() {
@@ -126,7 +127,8 @@ pub struct DatabaseView {
     newer: Option<WalPages>,
 }
 
-/// The pages in a WAL, including the effect of a pending write.
+/// The location of each page in a WAL file. `bytes` and `offset` describe a write to the WAL that has been intercepted
+/// but not yet executed, and whose effect is included.
 struct WalPages {
     wal: File,
     bytes: Vec<u8>,

@@ -28,10 +28,12 @@ use crate::owner::{Owner, OwnerError};
 
 /// Files up to this size are stored before the next commit.
 const SMALL_FILE_BYTES_MAX: u64 = 1024 * 1024;
-/// The application keeps running while paths are compared, so the comparison is repeated until no further events have
-/// arrived. The stored tree is then a state that really existed, e.g. a Git branch does not refer to a missing object.
-/// This limit ensures progress if the application never pauses. It cannot split a rename, because the application's
-/// renames wait for the tracker's lock.
+/// Maximum number of comparison rounds in one sync.
+///
+/// The application keeps running while paths are compared, so the comparison is repeated until no further inotify
+/// events have arrived. The stored tree is then a state that really existed, e.g. a Git branch does not refer to a
+/// missing object. This limit ensures progress if the application never pauses. Reaching the limit cannot store only
+/// half of a rename, because the application's renames wait for the lock on the `Tracker`, which is held during a sync.
 const ROUNDS_MAX: usize = 8;
 /// Number of entries that are changed atomically in one request.
 const ENTRIES_PER_REQUEST: usize = 2000;
@@ -40,7 +42,7 @@ const DELETIONS_PER_REQUEST: usize = 100;
 /// Size of the buffer for inotify events.
 const EVENT_BUFFER_BYTES: usize = 16 * 1024;
 
-/// Returns whether a path is a database whose commits are replicated.
+/// A predicate that returns whether a path is a database whose commits are replicated.
 pub type DatabaseFilter<'f> = &'f dyn Fn(&Path) -> bool;
 
 /// Reconciles the cluster's manifest with the data directory. It must not be used after an error.
@@ -56,13 +58,13 @@ pub struct FileReconciler {
     pub stored_chunks: BTreeSet<String>,
     /// Files that wait for a background upload.
     pub deferred: BTreeSet<PathBuf>,
-    /// Paths to compare.
+    /// Paths that the next sync must compare with their manifest entries.
     dirty: BTreeSet<PathBuf>,
     unsaved: BTreeSet<PathBuf>,
     /// Inodes of changed files with several hard links. inotify reports only the link that was used for the change.
     changed_inodes: BTreeSet<u64>,
-    /// The stored large files by [`Stamp::identity`](crate::manifest::Stamp). Without this index, a renamed large file
-    /// would be missing from the cluster until it has been read again.
+    /// The large files that the cluster has, keyed by [`Stamp::identity`](crate::manifest::Stamp). Without this index,
+    /// a renamed large file would be missing from the cluster until it had been read again.
     large_files: HashMap<(u64, Option<SystemTime>), Entry>,
 }
 
@@ -102,7 +104,8 @@ impl FileReconciler {
         self.dirty.extend(paths.filter(differs).cloned());
     }
 
-    /// Stores all changes made so far, except for the content of deferred files. Returns whether the manifest changed.
+    /// Stores all changes to the data directory in the cluster, except for the content of files that are deferred to a
+    /// background upload. Returns whether the manifest changed.
     pub fn sync(&mut self, owner: &mut Owner, is_database: DatabaseFilter<'_>) -> Result<bool, OwnerError> {
         let mut upload = ChunkUpload::new(owner.lease());
         for _ in 0..ROUNDS_MAX {
@@ -122,7 +125,8 @@ impl FileReconciler {
             return Ok(false);
         }
         if !self.dir.root.join(STATE_DIR).exists() {
-            // Do not replicate this as a deletion of all files.
+            // The state directory is gone, so the whole data directory has probably disappeared. Fail instead of
+            // replicating that as a deletion of all files.
             let reason = format!("{} has been unmounted, moved or deleted", self.dir.root.display());
             return Err(io::Error::other(reason).into());
         }
@@ -156,7 +160,8 @@ impl FileReconciler {
             };
             let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
             let path = name.map_or_else(|| dir.clone(), |name| dir.join(name));
-            // Ignore SQLite's own writes, so that a commit does not cause a second request.
+            // Ignore SQLite's writes to replicated databases. They are already replicated as commits, and updating the
+            // manifest as well would cost a second request per commit.
             let is_write = event.events().intersects(ReadFlags::MODIFY | ReadFlags::CLOSE_WRITE);
             let is_ignored = match self.entries.get(&path) {
                 Some(entry) => is_write && entry.kind == EntryKind::Database && is_database(&path),
@@ -227,7 +232,8 @@ impl FileReconciler {
         entry
     }
 
-    /// Watches a directory. If it is new or has moved, its content was not watched under this path and is compared too.
+    /// Adds an inotify watch for a directory. If the directory is new or has moved, no events were received for its
+    /// content under this path, so that content is marked for comparison too.
     fn watch_directory(&mut self, path: &Path, found: &Entry) -> io::Result<()> {
         let changes = WatchFlags::MODIFY | WatchFlags::CLOSE_WRITE | WatchFlags::ATTRIB | WatchFlags::MOVE;
         let flags = changes | WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::ONLYDIR | WatchFlags::DONT_FOLLOW;
@@ -299,7 +305,8 @@ impl FileReconciler {
         let used: BTreeSet<&String> = self.entries.values().flat_map(|entry| &entry.chunks).collect();
         let unused = self.stored_chunks.iter().filter(|hash| !used.contains(hash));
         let unused: Vec<String> = unused.cloned().collect();
-        // From now on, a file with the same content uploads the chunk again, which cancels the deletion.
+        // Treat these chunks as missing from now on. If a new file needs one of them, the chunk is uploaded and added
+        // to `stored_chunks` again, and `delete_chunks` then skips it.
         for hash in &unused {
             self.stored_chunks.remove(hash);
         }

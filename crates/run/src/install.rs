@@ -36,8 +36,8 @@ pub struct Installer<'i> {
 }
 
 impl Installer<'_> {
-    /// Changes the directory, which currently matches `local`, to match `plan.target`. Sets the stamps of the target's
-    /// entries to those of the installed files.
+    /// Changes the directory, which currently matches `local`, to match `plan.target`. Updates the `stamp` of each
+    /// entry in `plan.target` to describe the installed file.
     pub fn install(&self, local: &Manifest, plan: &mut Plan) -> Result<(), Error> {
         let is_in_place = |path: &PathBuf| match (local.get(path), plan.target.get(path)) {
             (Some(_), Some(_)) if plan.adopted.contains(path) => true,
@@ -52,7 +52,8 @@ impl Installer<'_> {
             .fetch(self.cluster, files.flat_map(|(_, entry)| &entry.chunks))?;
 
         for (path, entry) in local.iter().filter(|(_, entry)| entry.is_dir()) {
-            // Make read-only directories writable until their content is complete. A failure shows up below.
+            // Make read-only directories writable until their content is complete. Ignore errors here, because a later
+            // write to the directory would fail and report the problem.
             if entry.access.0 & 0o200 == 0 {
                 let _ = std::fs::set_permissions(self.root.join(path), Permissions::from_mode(entry.access.0 | 0o200));
             }
@@ -63,7 +64,8 @@ impl Installer<'_> {
                 remove_path(&location, entry).map_err(Error::file(&location))?;
             }
         }
-        // A socket, or a directory with excluded files, can still be in the way.
+        // A target path may still be occupied, e.g. by a socket or by a directory that contains excluded files. Move
+        // such paths aside.
         let paths = missing.iter().map(|(path, _)| (*path).clone());
         let obstacles = Vec::from_iter(paths.filter(|path| self.root.join(path).symlink_metadata().is_ok()));
         self.move_to_kept_dir(&obstacles, &Manifest::new())?;
@@ -94,7 +96,8 @@ impl Installer<'_> {
         Ok(())
     }
 
-    /// Creates one path. `database` is the file's ID in the local copy, if it is a database.
+    /// Creates the file, directory or symbolic link that `entry` describes. For a database, `database` is its file ID
+    /// in the local copy.
     fn create(&self, location: &Path, entry: &Entry, database: Option<i64>) -> Result<(), Error> {
         match &entry.kind {
             EntryKind::Directory => return std::fs::create_dir(location).map_err(Error::file(location)),
@@ -149,7 +152,7 @@ fn list_files_of(path: &Path, entry: &Entry) -> Vec<PathBuf> {
     std::iter::once(path.to_owned()).chain(auxiliary).collect()
 }
 
-/// Removes a path if it exists. A directory stays if it contains files that are not replicated.
+/// Removes a path if it exists. A directory is not removed if it contains files that are not replicated.
 fn remove_path(location: &Path, entry: &Entry) -> io::Result<()> {
     let removed = match entry.is_dir() {
         true => std::fs::remove_dir(location),
@@ -195,7 +198,7 @@ pub fn log_pending_files(manifest: &Manifest, installed: &Manifest) {
     let paths = Vec::from_iter(manifest.keys().filter(is_missing));
     if !paths.is_empty() {
         log_message(&format!(
-            "these files are missing because their upload had not finished:{}",
+            "the following files are missing because their upload had not finished:{}",
             format_paths(&paths)
         ));
     }

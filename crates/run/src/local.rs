@@ -34,7 +34,8 @@ const SECTOR_BYTES: usize = 512;
 pub enum Baseline {
     /// The data directory has never been synchronized with this application's current history.
     Unknown,
-    /// The application may have changed the files since, e.g. because the machine crashed.
+    /// The application may have changed the files since they were synchronized, e.g. because the machine crashed while
+    /// the application was running.
     Unclean(Manifest),
     /// The application had stopped and the cluster had all of the files. Any later change was made by an operator.
     Clean(Manifest),
@@ -49,7 +50,7 @@ impl Baseline {
         }
     }
 
-    /// Returns the same baseline as it would be after a crash.
+    /// Returns an [`Unclean`](Baseline::Unclean) baseline with the same entries.
     pub fn to_unclean(&self) -> Baseline {
         match self {
             Baseline::Unknown => Baseline::Unclean(Manifest::new()),
@@ -165,7 +166,8 @@ impl StateDir {
         File::open(&self.dir)?.sync_all()
     }
 
-    /// Reads the baseline. A corrupt file counts as an empty baseline after a crash, so no local file is deleted.
+    /// Reads the baseline. A corrupt baseline file is treated as an empty, unclean baseline, so that no local changes
+    /// are deleted.
     pub fn read_baseline(&self) -> io::Result<Baseline> {
         let bytes = match std::fs::read(self.join("manifest")) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Baseline::Unknown),
@@ -184,7 +186,8 @@ impl StateDir {
     pub fn write_baseline(&self, baseline: &Baseline) -> io::Result<()> {
         let (location, is_clean) = (self.join("manifest"), matches!(baseline, Baseline::Clean(_)));
         if is_clean {
-            // Otherwise a power failure could truncate a file, and the next start would adopt that as an edit.
+            // Flush the application's files before marking the baseline as clean. Otherwise a power failure could
+            // truncate a file, and the next start would mistake that for an operator's edit and replicate it.
             rustix::fs::syncfs(&self.state)?;
         }
         if let Baseline::Clean(manifest) | Baseline::Unclean(manifest) = baseline {

@@ -54,7 +54,7 @@ pub struct Entry {
     pub kind: EntryKind,
     /// Hashes of a file's chunks, in order.
     pub chunks: Vec<String>,
-    /// Size of a file.
+    /// Size of a file in bytes.
     pub bytes: u64,
     /// Permission bits, user ID and group ID.
     pub access: (u32, u32, u32),
@@ -79,8 +79,8 @@ pub struct Stamp {
 }
 
 impl Entry {
-    /// Describes the path `location` without reading its content. Returns `None` if the path does not exist, or is a
-    /// socket, pipe or device.
+    /// Returns the entry for the path `location` without reading its content. Returns `None` if the path does not
+    /// exist, or is a socket, pipe or device.
     pub fn inspect(location: &Path) -> io::Result<Option<Entry>> {
         let Some(metadata) = skip_missing(location, location.symlink_metadata())? else {
             return Ok(None);
@@ -95,8 +95,8 @@ impl Entry {
         Ok(kind.map(|kind| Entry::new(kind, &metadata)))
     }
 
-    /// Describes the file at `location` including its content, and passes the hash and data of each chunk to `visit`.
-    /// Returns `None` if there is no longer a regular file at that path.
+    /// Reads the file at `location` and returns its entry, including the chunk hashes. Passes the hash and data of each
+    /// chunk to `visit`. Returns `None` if there is no longer a regular file at that path.
     pub fn read<E: From<io::Error>>(
         location: &Path,
         visit: impl FnMut(&str, &[u8]) -> Result<(), E>,
@@ -164,7 +164,7 @@ pub fn is_contained(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// Returns the name of the chunk that contains `data`.
+/// Returns the hash of a chunk's `data`, which is used as the chunk's name.
 pub fn hash_chunk(data: &[u8]) -> String {
     base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(ring::digest::digest(&ring::digest::SHA256, data))
 }
@@ -233,7 +233,7 @@ impl DataDir {
         Ok(paths.filter(|path| !self.is_excluded(path)).collect())
     }
 
-    /// Describes the whole tree without reading the content of files.
+    /// Returns a manifest of the whole data directory. No file is read, so the entries have no chunk hashes.
     pub fn walk(&self) -> io::Result<Manifest> {
         let (mut manifest, mut paths) = (Manifest::new(), vec![PathBuf::new()]);
         while let Some(path) = paths.pop() {

@@ -280,8 +280,9 @@ impl Owner {
         mut statements: Vec<JsonStatement>,
     ) -> Result<(), OwnerError> {
         let k = self.copy.last_key + 1;
-        // If the previous row is missing or has another epoch, the subquery yields NULL and the insert fails. Comparing
-        // with `fold` rejects a delayed duplicate of a row that compaction has already deleted.
+        // If the previous row is missing or has another epoch, the subquery yields NULL and the insert fails. The
+        // comparison with `fold`, the last compacted log key, rejects a delayed duplicate of a row that compaction has
+        // already deleted.
         let insert = json!([
             "INSERT INTO quorlite_run_log VALUES(?, (SELECT epoch FROM quorlite_run_log WHERE k=? AND epoch=? AND \
              k>=(SELECT fold FROM quorlite_run_app WHERE id=k>>48)), ?, ?, ?)",

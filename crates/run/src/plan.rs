@@ -48,7 +48,7 @@ pub fn build_cluster_tree(dir: &DataDir, manifest: &Manifest, copy: &LocalCopy) 
         has_content && !is_auxiliary_file(path, &is_database)
     });
     // A rename changes the manifest and the databases in separate requests. After a crash between the two, a database
-    // can be missing from the manifest together with its directory.
+    // and its directory can be missing from the manifest. Use default metadata for such paths.
     let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
     let default_entry = |mode| Entry {
         access: (mode, user, group),
@@ -71,8 +71,9 @@ pub fn build_cluster_tree(dir: &DataDir, manifest: &Manifest, copy: &LocalCopy) 
     tree
 }
 
-/// Describes the data directory including its content. A database that `is_database` accepts is hashed together with
-/// its WAL, and its auxiliary files are omitted. Files that are unchanged since the scan `previous` are not read.
+/// Returns a manifest of the data directory, including chunk hashes. A database that `is_database` accepts is hashed
+/// together with its WAL, and its auxiliary files are omitted. Files that are unchanged since the scan `previous` are
+/// not read.
 pub fn scan_local_tree(
     dir: &DataDir,
     previous: &Manifest,
@@ -107,7 +108,7 @@ pub struct Versions<'v> {
     pub root: &'v Path,
     /// The result of [`scan_local_tree`].
     pub local: &'v Manifest,
-    /// What this machine last synchronized.
+    /// The files that this machine last synchronized with the cluster.
     pub baseline: &'v Baseline,
     /// The result of [`build_cluster_tree`].
     pub cluster: Manifest,
@@ -125,10 +126,11 @@ enum Action {
 }
 
 impl Versions<'_> {
-    /// Makes the plan. `copy` contains the cluster's databases.
+    /// Compares the versions and decides what to do with each path. `copy` contains the cluster's databases.
     pub fn plan(mut self, copy: &LocalCopy) -> io::Result<Plan> {
         for (path, id) in copy.live_files() {
-            // Reading a database delays the takeover, so hash it only if the result matters.
+            // Reading a database delays the takeover, so hash the cluster's version only if the local version has
+            // changed or is being imported.
             let path = Path::new(&path);
             let is_changed = !is_same_content(self.local.get(path), self.baseline.get(path));
             if let Some(entry) = self.cluster.get_mut(path)
@@ -146,7 +148,8 @@ impl Versions<'_> {
                 let entry = plan.target.get(database).filter(|_| !plan.adopted.contains(database));
                 entry.is_some_and(|entry| entry.kind == EntryKind::Database)
             };
-            // A file cannot stay if its directory is removed, or if SQLite would apply it to the cluster's database.
+            // A file cannot be part of the target if its directory is being removed, or if it is a journal or WAL that
+            // SQLite would apply to the database installed from the cluster.
             let fits = has_parent(&plan.target, path) && !is_auxiliary_file(path, &is_installed_database);
             if action == Action::Adopt && local.is_some() && !fits {
                 action = Action::Keep;
@@ -187,7 +190,8 @@ impl Versions<'_> {
         if is_same_content(local, cluster) {
             Action::Replace
         } else if self.is_import && is_clean && is_same_content(local, old) {
-            // The file is either outdated or a restored backup.
+            // The cluster's version has changed, but the local version has not. The local file is either outdated or a
+            // deliberately restored backup, and only the operator knows which.
             Action::Block
         } else if self.is_import || path.parent().is_none() {
             Action::Adopt

@@ -14,13 +14,13 @@ use crate::manifest::{DataDir, Entry, Manifest};
 use crate::owner::{OwnerError, compact_if_due};
 use crate::tracker::{Tracker, TrackerError};
 
-/// Between scans, a deferred file is uploaded only if it has not been written for this long. This avoids reading a
-/// growing file over and over.
+/// Between scans, a file that was deferred to a background upload is uploaded only if it has not been written for this
+/// long. This avoids reading a growing file repeatedly.
 const IDLE_TIME: Duration = Duration::from_millis(500);
 /// Pause between two requests that delete unused chunks.
 const DELETION_PAUSE: Duration = Duration::from_millis(20);
 
-/// How much [`Replicator::reconcile`] does.
+/// Selects the work that [`Replicator::reconcile`] performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReconcileScope {
     /// Upload the deferred files that are not being written at the moment.
@@ -37,9 +37,10 @@ pub struct Replicator {
     /// The data directory.
     pub dir: DataDir,
     tracker: Mutex<Tracker>,
-    /// The first error that the tracker returned, or `None` inside if that error was a takeover.
+    /// Set when the tracker first returns an error. Contains the error message, or `None` if the error was that another
+    /// machine has taken over.
     failure: OnceLock<Option<String>>,
-    /// The connection for uploads. Its lock also keeps chunks from being deleted during an upload.
+    /// The connection for uploads. Its mutex also prevents chunks from being deleted during an upload.
     uploads: Mutex<ClusterClient>,
 }
 
@@ -54,8 +55,8 @@ impl Replicator {
         }
     }
 
-    /// Runs `work` while holding the tracker's lock. An error can leave the tracker out of step with the cluster, so
-    /// every later call fails too.
+    /// Runs `work` while holding the tracker's lock. An error can leave the tracker inconsistent with the cluster, so
+    /// after one error, every later call fails too.
     pub fn with_tracker<T>(
         &self,
         work: impl FnOnce(&mut Tracker) -> Result<T, TrackerError>,
@@ -71,7 +72,7 @@ impl Replicator {
         }
     }
 
-    /// Returns the key of the last stored log row, or `None` if a commit is in progress.
+    /// Returns the key of the last stored log row, or `None` if the tracker is locked, e.g. during a commit.
     pub fn try_last_key(&self) -> Option<i64> {
         Some(self.tracker.try_lock().ok()?.owner.copy.last_key)
     }
@@ -83,7 +84,8 @@ impl Replicator {
 
     /// Compacts the commit log if a compaction is due.
     pub fn compact(&self, cluster: &ClusterClient) -> Result<(), TrackerError> {
-        // After a failed commit, the local copy contains pages that the cluster does not have.
+        // Fail if the tracker has failed earlier. After a failed commit, the local copy contains pages that the cluster
+        // does not have, and compaction must not upload them.
         self.with_tracker(|_| Ok(()))?;
         Ok(compact_if_due(cluster, &self.tracker, |tracker| &mut tracker.owner)?)
     }
@@ -145,7 +147,8 @@ impl Replicator {
             tracker.files.stored_chunks.extend(upload.hashes);
             // During the upload, the file may have been deleted, replaced by a small file, or become a database.
             tracker.sync_files()?;
-            // A database in the middle of its first transaction is not a usable copy.
+            // A file with a hot journal is a database in the middle of its first transaction. Its content may be
+            // inconsistent, so do not store its entry while the application is running.
             let is_usable = scope == ReconcileScope::Stopped || !has_hot_journal(&location);
             if let Some(mut entry) = entry.filter(|_| is_usable && is_outdated(tracker)) {
                 if tracker.files.deferred.contains(path) {

@@ -270,7 +270,8 @@ impl Supervisor<'_> {
                     if self.is_cluster_behind(self.app, copy.last_row())? {
                         log_message(CLUSTER_BEHIND_MESSAGE);
                         (needs_operator, monitor) = (true, LeaseMonitor::default());
-                        // The cluster may no longer have the files that this machine synchronized.
+                        // The cluster may no longer have the files that this machine synchronized. Clear the baseline,
+                        // so that the next takeover preserves local files that differ from the cluster's files.
                         self.save_baseline(Baseline::Unclean(Manifest::new()))?;
                     }
                     copy = self.fetch_copy_with_retry()?;
@@ -582,8 +583,8 @@ struct LeaseMonitor {
 
 impl LeaseMonitor {
     /// Records the latest poll result, `seen`. Returns whether the application has no owner, or its owner has sent no
-    /// heartbeat for the whole lease duration. After `quorlite run move`, every `epoch` except the selected successor
-    /// waits for one lease duration too.
+    /// heartbeat for the whole lease duration. `epoch` identifies this supervisor. If `quorlite run move` has selected
+    /// another standby as the successor, this supervisor waits for one lease duration even if there is no owner.
     fn observe_and_check_expiry(&mut self, seen: &Application, epoch: i64) -> bool {
         self.has_seen_live_owner |= *self.first_epoch.get_or_insert(seen.epoch) != seen.epoch;
         if seen.owner.is_empty() && seen.successor.is_none_or(|successor| successor == epoch) {
@@ -641,7 +642,8 @@ impl Heartbeat {
     fn run(&self) {
         let statement = [
             "UPDATE quorlite_run_app SET beat=beat+1 WHERE id=? AND epoch=?",
-            // This statement changes nothing. Its row count reports a pending move without a second request.
+            // This statement changes no data. It matches a row only if `quorlite run move` has selected a successor, so
+            // the owner detects a pending move without a second request.
             "UPDATE quorlite_run_app SET beat=beat WHERE id=? AND epoch=? AND successor IS NOT NULL",
         ]
         .map(|sql| json!([sql, self.app, self.epoch]));

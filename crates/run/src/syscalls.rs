@@ -155,8 +155,8 @@ impl SyscallHandler {
         })
     }
 
-    /// Performs a call that moves or deletes `databases`, and stores its result before the application continues. If
-    /// there are no databases, leaves the call to the kernel.
+    /// Emulates a system call that moves or deletes `databases`: runs `perform`, and replicates the resulting change
+    /// before the application continues. If `databases` is empty, lets the kernel execute the call instead.
     fn emulate(
         &self,
         tracker: &mut Tracker,
@@ -220,8 +220,8 @@ impl SyscallHandler {
             .map(str::to_owned)
     }
 
-    /// Handles a write to a database that the tracker does not see. Fails unless it is certain that the database is
-    /// excluded or outside the data directory.
+    /// Handles a write to a database that is not replicated. Fails unless it is certain that the database is excluded
+    /// or outside the data directory.
     fn check_unreplicated_database(&self, call: &Syscall, location: PathBuf) -> Result<(), TrackerError> {
         let (dir, name) = (&self.replicator.dir, location.display());
         let unsupported = |reason| {
@@ -261,7 +261,8 @@ fn inspect<T>(call: &Syscall, result: io::Result<T>) -> Result<Option<T>, Tracke
     let source = match result {
         Ok(value) => return Ok(Some(value)),
         Err(error) if error.raw_os_error() == Some(libc::EFAULT) => return Ok(None),
-        // Every path is missing if `/proc` hides the process.
+        // `NotFound` can also mean that `/proc` hides the whole process. Treat it as an invalid argument only if the
+        // process's root directory can be read.
         Err(error) if error.kind() == io::ErrorKind::NotFound && read_root(call).is_ok() => return Ok(None),
         Err(error) => error,
     };
@@ -270,8 +271,9 @@ fn inspect<T>(call: &Syscall, result: io::Result<T>) -> Result<Option<T>, Tracke
     Err(TrackerError::Inspection { process, source })
 }
 
-/// Opens the parent directory of `location`, and returns it with the file name. After `chroot`, the caller of a system
-/// call may have no access to the directories above it.
+/// Opens the parent directory of `location`, and returns it with the file name. This lets `run_as_caller` operate on
+/// the file without traversing the full path: after `chroot`, the caller of a system call may have no access to the
+/// directories above its root.
 fn open_parent(location: &Path) -> io::Result<(OwnedFd, &OsStr)> {
     let (parent, name) = location
         .parent()
@@ -294,7 +296,7 @@ fn run_as_caller(call: &Syscall, operation: impl FnOnce() -> rustix::io::Result<
             .flat_map(str::parse)
             .collect()
     };
-    // The fourth ID is the one that the kernel uses for file access.
+    // The fourth field is the file system user or group ID, which the kernel uses to check file access.
     let (&[_, _, _, user], &[_, _, _, group]) = (&ids("Uid:")[..], &ids("Gid:")[..]) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
@@ -303,7 +305,7 @@ fn run_as_caller(call: &Syscall, operation: impl FnOnce() -> rustix::io::Result<
         return Ok(operation()?);
     }
     let groups: Vec<Gid> = ids("Groups:").into_iter().map(Gid::from_raw).collect();
-    // These calls change only the new thread.
+    // These calls change the credentials of only the thread that is spawned below.
     let run = || {
         set_thread_groups(&groups)?;
         set_thread_res_gid(group, group, group)?;
@@ -386,6 +388,7 @@ fn read_path(thread: u32, address: u64) -> io::Result<PathBuf> {
         }
         path.extend(chunk);
     }
-    // The kernel rejects a path of this length.
+    // The path is too long. Report it as an invalid argument, so that the call is passed to the kernel, which rejects
+    // it.
     Err(io::Error::from_raw_os_error(libc::EFAULT))
 }

@@ -143,7 +143,8 @@ impl Tracker {
         self.databases.keys().filter(|path| is_stored(&self.databases, path))
     }
 
-    /// Stores all changes to ordinary files, except for the content of deferred files. Runs before every commit.
+    /// Stores all changes to ordinary files, except for the content of files that are deferred to a background upload.
+    /// Runs before every commit.
     pub fn sync_files(&mut self) -> Result<(), TrackerError> {
         let is_database = |path: &Path| path.to_str().is_some_and(|path| is_stored(&self.databases, path));
         if !self.files.sync(&mut self.owner, &is_database)? {
@@ -160,8 +161,8 @@ impl Tracker {
         self.remove_from_cluster(&replaced)
     }
 
-    /// Makes the cluster match `paths` after they were changed without a commit, e.g. by a rename. Paths that contain a
-    /// database are stored as one commit, and the others are no longer treated as databases.
+    /// Makes the cluster match `paths` after they were changed without a commit, e.g. by a rename. The paths that are
+    /// now databases are stored as one commit. The other paths are no longer treated as databases.
     pub fn reconcile_databases(&mut self, paths: Vec<String>) -> Result<(), TrackerError> {
         let is_database = |path: &String| {
             let location = self.dir.join(path);
@@ -319,7 +320,7 @@ impl Tracker {
             )));
         }
         self.sync_files()?;
-        // After this commit, the file is a database and its entry must change.
+        // After this commit, the file counts as a database, so the kind of its manifest entry must change.
         self.files.mark_dirty(Path::new(path));
         Ok(())
     }
@@ -345,7 +346,8 @@ impl Tracker {
     fn handle_page_write(&mut self, path: &str, bytes: &[u8], offset: u64) -> Result<CallDecision, TrackerError> {
         let location = self.dir.join(path);
         if !has_hot_journal(&location) && !has_wal(&location) {
-            // Writing a database once from start to end is a copy. Writing its header again is a commit.
+            // The file has no journal or WAL. Writing it once from start to end, as `cp` does, only creates a copy.
+            // Overwriting an existing header, however, is a commit without a journal, which cannot be replicated.
             let is_commit = offset == 0 && bytes.starts_with(DATABASE_MAGIC) && has_database_header(&location);
             if is_commit || is_stored(&self.databases, path) && self.track_database(path)?.id.is_some() {
                 return Err(TrackerError::Unsupported(format!(

@@ -24,8 +24,9 @@ const ENABLE_CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A position in the change feed, written as `<cluster ID in hexadecimal>-<log index>`.
 ///
-/// A log index alone is ambiguous, because every cluster has an entry 812. A restore and a quorum-loss recovery each
-/// create a new cluster ID, so within one cluster ID, an index always refers to the same history.
+/// A log index alone is ambiguous, because the same index refers to different entries in different clusters. A restore
+/// and a quorum-loss recovery each create a new cluster ID, so within one cluster ID, an index always refers to the
+/// same history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventId {
     /// The cluster ID, or `None` if the client specified only an index, e.g. the index of a backup.
@@ -76,8 +77,8 @@ impl Service {
         let is_known =
             |id: &EventId| id.cluster.is_none_or(|cluster| cluster == node.cluster_id()) && id.index <= node.applied();
         if let Some(after) = after.filter(|after| !is_known(after)) {
-            // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
-            // with the leader and check again.
+            // This node may only be lagging. It may not even have applied the recovery that changed the cluster ID yet.
+            // Catch up with the leader and check again.
             let linearizable_read = ReadRequest {
                 level: ReadLevel::Linearizable,
                 freshness: None,

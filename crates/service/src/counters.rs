@@ -164,15 +164,15 @@ counters! {
         remote_stepdowns,
         /// Writes.
         remote_executions,
-        /// Writes that failed; `remote_executions` includes them.
+        /// Forwarded writes that failed. They are also counted in `remote_executions`.
         remote_executions_failed,
         /// Reads.
         remote_queries,
-        /// Reads that failed; `remote_queries` includes them.
+        /// Forwarded reads that failed. They are also counted in `remote_queries`.
         remote_queries_failed,
         /// Mixed read and write requests.
         remote_requests,
-        /// Mixed requests that failed; `remote_requests` includes them.
+        /// Forwarded mixed requests that failed. They are also counted in `remote_requests`.
         remote_requests_failed,
     }
 }

@@ -7,8 +7,8 @@ use crate::sql::check_request;
 use crate::{Caller, Error, Service, SqlRequest, authorize};
 
 impl Service {
-    /// Executes `sql` in a fork on this node, and ignores its idempotency key. The request is never forwarded, so no
-    /// other node can mistake it for a real write.
+    /// Executes `sql` on this node in a fork (a private copy-on-write view of the database), and ignores the request's
+    /// idempotency key. The request is never forwarded, so no other node can mistake it for a real write.
     ///
     /// # Errors
     ///

@@ -93,7 +93,8 @@ pub enum FailureKind {
     TransactionCommitted = 19,
     /// The write exceeded its execution timeout on the leader, and had no effect.
     WriteTimeout = 20,
-    /// The leader discarded the write, because it was canceled or crashes the server. The write had no effect.
+    /// The leader discarded the write, because the write was canceled or because executing it crashes the server. The
+    /// write had no effect.
     WriteDiscarded = 21,
     /// The write ran out of memory or disk space on the leader, and had no effect.
     WriteTooExpensive = 22,
@@ -176,7 +177,7 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Creates an error with the default message for its kind.
+/// Converts a SQL error into a [`FailureKind::Rejected`] error that keeps SQLite's message and result code.
 impl From<SqlError> for Error {
     fn from(error: SqlError) -> Self {
         Self {

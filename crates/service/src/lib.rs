@@ -300,8 +300,8 @@ impl Service {
         self.backend().ok()?.node.leader()
     }
 
-    /// Returns the size in bytes of the largest queued write. Any voter must accept it as the leader, because it is
-    /// acknowledged before it is proposed.
+    /// Returns the maximum size of a queued write in bytes. A queued write is acknowledged before it is proposed, so it
+    /// must fit within the size limit of every voter that could become the leader.
     pub fn queued_write_bytes_max(&self) -> usize {
         let command_bytes_max = self
             .backend()
@@ -488,8 +488,8 @@ pub enum NonLeaderPolicy {
 }
 
 impl Caller {
-    /// Returns a number that identifies the client by its user name and IP address. The leader serves clients
-    /// round-robin.
+    /// Returns a number that identifies the client by its user name and IP address. The leader uses this number to
+    /// schedule the writes of different clients round-robin.
     pub(crate) fn client_id(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         (self.identity.name(), self.client.map(|client| client.ip())).hash(&mut hasher);

@@ -158,7 +158,8 @@ pub struct SqlRequest {
     /// Whether the statements may access the tables used by `quorlite run`.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
-    /// The settings and counters of the client's session. If absent, the statements use the cluster's.
+    /// The settings and counters, such as `last_insert_rowid()`, of the client's session. If absent, the statements use
+    /// the cluster-wide settings and counters.
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
     /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
@@ -444,8 +445,8 @@ impl Operation {
         matches!(self, Self::Query(_) | Self::Backup(_) | Self::Begin(_))
     }
 
-    /// Returns how long the leader may execute the operation's SQL as a write, which extends the operation's timeout.
-    /// Returns `None` for an operation that runs no such SQL.
+    /// Returns how long the leader may spend executing the operation's SQL as a write. This time is added to the
+    /// operation's timeout. Returns `None` for an operation that runs no such SQL.
     pub(crate) fn execution_time_max(&self, node: &Node) -> Option<Duration> {
         match self {
             Self::Execute(sql) | Self::Request(sql) => Some(sql.execution_time_max(node)),

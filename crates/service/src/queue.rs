@@ -14,7 +14,8 @@
 //! Invariants:
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
-//! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant D12).
+//! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
+//!   D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -112,8 +113,9 @@ impl WriteQueue {
         (queue, rx)
     }
 
-    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is their
-    /// reservation from [`Share::QueuedWrites`]. Returns `None` if the [`QueueFlusher`] task has stopped.
+    /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is the
+    /// memory that was reserved for the statements from [`Share::QueuedWrites`]. Returns `None` if the [`QueueFlusher`]
+    /// task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
@@ -321,7 +323,8 @@ async fn flush_batch(service: &Service, batch: Batch) {
     let count = batch.requests.len();
     let mut finished = Vec::with_capacity(count);
     match propose_batch(service, batch.statements, &batch.identity).await {
-        // The leader has discarded the whole batch because of one request. Drop only that request.
+        // The leader has discarded the whole batch, possibly because of a single request. Propose each request
+        // separately, so that only the requests that fail again are dropped.
         Err(discarded) if count > 1 => {
             let mut statements = discarded.statements.into_iter();
             for request in batch.requests {
@@ -355,10 +358,12 @@ struct Discarded {
     statements: Vec<Statement>,
 }
 
-/// Returns the result of `attempt`, after retrying a single request that the leader has discarded.
+/// Returns the result of `attempt`. If the leader discarded that attempt, first retries its statements, which belong to
+/// a single request.
 ///
-/// The request has already been acknowledged, and the leader's condition may be to blame, e.g. a backup that briefly
-/// fills the disk. The number of retries is limited, because a request that can never succeed would block the queue.
+/// Retrying matters because the request has already been acknowledged, and the cause may be temporary, e.g. a backup
+/// that has filled the leader's disk. The number of retries is limited, because a request that can never succeed would
+/// block the queue.
 async fn retry_while_discarded(
     service: &Service,
     mut attempt: Result<QueueResult, Discarded>,
@@ -375,7 +380,8 @@ async fn retry_while_discarded(
             FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => {
                 &mut limit_retries
             }
-            // The request was canceled, is too large, has already crashed two processes, or has no retries left.
+            // Give up: the request was canceled, is too large, has already crashed two server processes, or has no
+            // retries left.
             _ => return to_failure(&error, NOT_APPENDED),
         };
         record_retry(service, &error);
@@ -426,7 +432,8 @@ async fn propose_batch(
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
     // The error from the first attempt that had an unknown outcome, if there was such an attempt.
     let mut unknown_outcome_error: Option<Error> = None;
-    // Why the leader discarded an attempt, if this node has since tried to abort the key.
+    // The error with which the leader discarded an attempt. Set only if an earlier attempt had an unknown outcome, in
+    // which case this node calls `resolve_write` to make sure that the earlier attempt cannot take effect later.
     let mut abort_cause: Option<Error> = None;
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
@@ -442,7 +449,8 @@ async fn propose_batch(
         }
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
-        // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
+        // An earlier `resolve_write` call may have aborted the batch without this node receiving the response. A used
+        // key without a stored reply therefore does not prove that the batch was applied.
         if abort_cause.is_some() && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
@@ -496,7 +504,7 @@ fn record_retry(service: &Service, error: &Error) {
     if error.kind() == FailureKind::NoLeader {
         increment(&counters.queued_executions_no_leader);
     }
-    warn!(%error, "could not append queued writes; retrying");
+    warn!(%error, "could not append queued writes to the Raft log; retrying");
 }
 
 fn to_failure(error: &Error, code: &str) -> QueueResult {

@@ -53,7 +53,8 @@ const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Default timeout for a forwarded request that does not specify one.
 const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
-/// Number of attempts without a response after which an operation that executes SQL is no longer resent.
+/// An operation that executes SQL is no longer resent once this many attempts have received no response, because the
+/// SQL may be what crashed the leader.
 const NO_RESPONSES_MAX: u32 = 2;
 
 /// A peer that is not the leader is considered failed if it does not respond to a probe within this time.
@@ -62,7 +63,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a node checks that a peer is still alive while it waits for the peer's response.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Stands in for an unlimited execution time where a deadline is required.
+/// The timeout that is used when the execution time is unlimited but a finite deadline is required.
 const EXECUTION_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
 impl Service {
@@ -346,8 +347,9 @@ impl Service {
 }
 
 impl Backend {
-    /// Like [`Peers::forward`], but the wait depends on whether `peer` is alive. It ends before `deadline` if the peer is
-    /// frozen or partitioned, and continues after `deadline` while the leader may still be executing the operation's SQL.
+    /// Like [`Peers::forward`], but the time to wait for a response depends on whether `peer` is alive. The wait ends
+    /// before `deadline` if the peer is frozen or partitioned, and continues after `deadline` while the leader may
+    /// still be executing the operation's SQL.
     async fn forward(
         &self,
         peer: &Peer,
@@ -432,7 +434,7 @@ struct RetryState<'s> {
     attempts: u32,
     /// Number of those requests that got no response.
     no_responses: u32,
-    /// See [`NonLeaderPolicy::ForwardWithoutResend`].
+    /// Whether the caller resends SQL itself if there is no response; see [`NonLeaderPolicy::ForwardWithoutResend`].
     is_resent_by_caller: bool,
     /// Whether the operation has been retried.
     has_retried: bool,
@@ -518,7 +520,9 @@ impl<'s> RetryState<'s> {
             Err(PeerError::NoResponse { address, cause }) => {
                 debug!(%address, %cause, "no response from leader");
                 self.no_responses += 1;
-                // A caller that resends requests needs the unknown outcome even for a read, in order to count it.
+                // A read without a response is normally reported as failed. However, a caller that resends requests
+                // itself needs to see an unknown outcome even for a read, so that it can count the attempts that got no
+                // response.
                 let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
                 self.no_response_error = Some(if is_read && !self.is_resent_by_caller {
                     Error::new(

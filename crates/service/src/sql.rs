@@ -34,7 +34,8 @@ mod tests;
 
 const LEADER_FAILED_MESSAGE: &str =
     "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
-pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows whether the write was applied or discarded";
+pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str =
+    "the leader can no longer determine whether the write was applied or discarded";
 
 /// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
 /// memory to send the real results.
@@ -96,8 +97,9 @@ impl Service {
             .await
     }
 
-    /// Runs a request that may write. Reports a timeout as the result of the statements, as rqlite does, and tries to
-    /// resolve an unknown outcome.
+    /// Runs a request that may write. A write timeout is reported as the error of each statement instead of as a
+    /// failure of the request, as in rqlite. If the outcome is unknown, tries to determine it with
+    /// [`Self::resolve_write`].
     async fn route_write<E: ResultEncoder>(
         &self,
         caller: &Caller,
@@ -112,7 +114,8 @@ impl Service {
             return served;
         };
         let timeout = caller.timeout.saturating_sub(started_at.elapsed());
-        // A client's own key stays unresolved, so that the client can still retry the write.
+        // Resolve the outcome only if this node generated the idempotency key. Resolving aborts a write that has not
+        // been applied, so a client could no longer retry the write with its own key.
         let key = sql
             .key
             .clone()
@@ -408,8 +411,9 @@ fn is_blocked_pragma(sql: &str) -> bool {
     })
 }
 
-/// Returns whether the request's key is marked as used, but its reply is gone. Aborting a key also marks it as used, so
-/// this does not prove that the write was applied once [`Service::resolve_write`] has been called.
+/// Returns whether the request's idempotency key is marked as used, but its reply is no longer stored. This normally
+/// means that the write was applied. However, [`Service::resolve_write`] also marks a key as used when it aborts the
+/// write, so the outcome is ambiguous once that method has been called.
 pub(crate) fn is_reply_not_kept(reply: &WriteReply) -> bool {
     reply
         .error

@@ -72,11 +72,12 @@ pub struct TransactionToken {
     /// The high 64 bits of the ID, which are random.
     #[prost(fixed64, tag = "2")]
     high: u64,
-    /// The low 64 bits of the ID: the [`user_tag`], 31 random bits, and a bit that is set if the transaction is read-only.
+    /// The low 64 bits of the ID: the [`user_tag`], 31 random bits, and a bit that is set if the transaction is
+    /// read-only.
     #[prost(fixed64, tag = "3")]
     low: u64,
     /// A log index that precedes the transaction's COMMIT. The outcome of the COMMIT can be determined only as long as
-    /// the cluster still stores all idempotency keys since this index.
+    /// the cluster still stores all idempotency keys that were used since this index.
     #[prost(uint64, tag = "4")]
     since_index: u64,
 }
@@ -180,7 +181,8 @@ pub struct TransactionStatements {
     /// The statements.
     #[prost(message, repeated, tag = "2")]
     pub statements: Vec<Statement>,
-    /// The endpoint whose rules the statements follow, which determines the form of the results.
+    /// The kind of request (execute, query or mixed), which determines the rules that the statements follow and the
+    /// form of the results.
     #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
     /// A statement to describe. If present, no statements are run.
@@ -229,7 +231,7 @@ pub struct TransactionReply {
     #[prost(message, optional, tag = "4")]
     pub counters: Option<SessionCounters>,
     /// The description that [`TransactionStatements::describe`] requested. `None` if the description does not depend on
-    /// the transaction.
+    /// the transaction, in which case a read connection can provide it.
     #[prost(message, optional, tag = "12")]
     pub description: Option<StatementDescription>,
 }
@@ -472,8 +474,8 @@ impl Service {
         self.transact_on_owner(caller, request).await
     }
 
-    /// Describes `statement` against the schema that a transaction sees. Returns `None` if a reader can describe the
-    /// statement instead, e.g. because the transaction has not run a statement yet.
+    /// Describes `statement` against the schema that a transaction sees. Returns `None` if an ordinary read connection
+    /// can describe the statement instead, e.g. because the transaction has not run a statement yet.
     pub(crate) async fn describe_in_transaction(
         &self,
         caller: &Caller,
@@ -568,8 +570,9 @@ impl Service {
     /// unless it has already committed. Returns `Ok` only if the transaction committed.
     async fn resolve_outcome(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         if is_read_only(token.id()) {
-            // A read-only transaction has no log entry, and read-only users must not be able to append one.
-            return Err(aborted_error("its node is unavailable or has restarted"));
+            // A read-only transaction has no COMMIT entry to resolve, and read-only users must not be able to append an
+            // abort entry to the log.
+            return Err(aborted_error("the node that owned it is unavailable or has restarted"));
         }
         let caller = Caller {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
@@ -683,7 +686,7 @@ impl Service {
         let last_number = open.last_number.fetch_max(request.number, Ordering::Relaxed);
         let ran = match &request.describe {
             _ if (1..=last_number).contains(&request.number) => Err(aborted_error(
-                "the response to one of its statements was lost, so it was aborted and had no effect",
+                "it was aborted and had no effect, because the response to one of its statements was lost",
             )),
             Some(statement) => match transaction.describe(statement.clone()).await {
                 Ok(described) => described.transpose().map_err(Error::from),
@@ -853,8 +856,9 @@ fn authorize_token(caller: &Caller, token: TransactionToken) -> Result<(), Error
     Ok(())
 }
 
-/// Returns the 32 bits of a transaction ID that identify its user. Any node can check them, even after the owner has
-/// forgotten the transaction. They need no signature, because an ID with other bits identifies another transaction.
+/// Returns a 32-bit hash of the caller's user name, which is embedded in a transaction ID to bind the transaction to
+/// its user. Any node can check this tag, even if the owner no longer has a record of the transaction. The tag needs no
+/// signature, because changing it produces the ID of a different transaction.
 fn user_tag(caller: &Caller, salt: u64) -> u64 {
     xxh3_64_with_seed(caller.identity.name().unwrap_or_default().as_bytes(), salt) >> 32
 }

@@ -122,7 +122,7 @@ impl Service {
 /// Which copy of the database to back up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupSource {
-    /// A copy that is as up to date as the leader's.
+    /// A copy that includes everything that the leader had committed at the time of the request.
     Cluster,
     /// The local copy, even if it is stale.
     Node,
@@ -165,7 +165,7 @@ async fn try_backup_on_follower(
         Err(error) => {
             warn!(
                 error = error_chain(&error),
-                "local backup failed; forwarding to the leader"
+                "could not take the backup on this node; forwarding the request to the leader"
             );
             None
         }

@@ -33,7 +33,7 @@ pub enum StatementKind {
     Get(Setting),
     /// `PRAGMA db_timeout=milliseconds`, or `PRAGMA db_timeout` without a value. SQLite does not have this PRAGMA.
     Timeout(Option<u64>),
-    /// SELECT, VALUES, EXPLAIN or a PRAGMA that reports something.
+    /// SELECT, VALUES, EXPLAIN, or a PRAGMA that only returns information.
     Query,
     /// INSERT or REPLACE.
     Insert,
@@ -107,7 +107,8 @@ impl Setting {
             .find(|setting| setting.name().eq_ignore_ascii_case(name))
     }
 
-    /// Returns the bit that stands for this setting in a set of settings. The bits are stored in log entries.
+    /// Returns this setting's bit in a bit mask of settings. The bits must not change, because they are stored in log
+    /// entries.
     pub fn bit(self) -> u32 {
         1 << self as u32
     }
@@ -131,7 +132,8 @@ pub struct Pragma<'q> {
     pub name: String,
     /// The argument of `PRAGMA name=value` or `PRAGMA name(value)`, without quotes.
     pub value: Option<&'q str>,
-    /// Whether the text is exactly one well-formed PRAGMA, on the `main` schema or on no particular schema.
+    /// Whether the text consists of exactly one well-formed PRAGMA, which is either unqualified or qualified with the
+    /// `main` schema.
     pub is_exact: bool,
 }
 
@@ -154,7 +156,7 @@ impl<'q> Pragma<'q> {
             let last = words.next().unwrap_or_default();
             let is_number = last.starts_with(|first: char| first.is_ascii_digit());
             is_exact &= is_number || is_name(last) || last.eq_ignore_ascii_case("ON");
-            // A negative number consists of two tokens.
+            // A negative number consists of two tokens, so take all text from the optional `-` through the last token.
             let end = text.find(last).map_or(0, |start| start + last.len());
             value = Some(unquoted(&text[..end]));
             is_exact &= !is_call || words.accept_keyword(")");
@@ -287,7 +289,7 @@ fn is_name(token: &str) -> bool {
     parse_name(token).is_some()
 }
 
-/// Returns the name that `token` stands for, or `None` if SQLite does not accept the token as a name.
+/// Returns the unquoted name in `token`, or `None` if SQLite does not accept the token as a name.
 fn parse_name(token: &str) -> Option<String> {
     match lex(token).next()?.kind {
         TokenKind::Word => (!is_one_of(token, RESERVED_KEYWORDS)).then(|| token.to_owned()),

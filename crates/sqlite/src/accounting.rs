@@ -1,7 +1,8 @@
 //! Counts the memory that SQLite allocates toward the node's memory budget.
 //!
 //! SQLite runs a statement on a single thread, so its allocator charges a thread-local account, which is active during
-//! a [`MemoryScope`]. The account reserves memory from the pool in steps, and a point read never reaches the pool.
+//! a [`MemoryScope`]. The account reserves memory from the node's shared memory pool in steps of [`STEP_BYTES`]. The
+//! first step needs no reservation, so a small read, such as a primary key lookup, never accesses the pool.
 
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
@@ -11,32 +12,35 @@ use memory::{Exhausted, Reservation, Share};
 use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 
-/// The step in which an account reserves memory.
+/// The granularity in bytes with which a [`MemoryAccount`] reserves memory from the node's memory pool.
 const STEP_BYTES: i64 = 256 * 1024;
 
-/// A scope that has reserved more than this many bytes makes the allocator release its free memory afterward.
+/// If a [`MemoryScope`] has reserved more than this many bytes when it ends, the allocator returns its free memory to
+/// the kernel.
 const RELEASE_ABOVE_BYTES: usize = 4 << 20;
 
 /// Size of a connection's page cache in KiB, unless the node is short of memory. This is SQLite's default.
 pub(crate) const CACHE_KIB_MAX: usize = 2048;
 const CACHE_KIB_MIN: usize = 128;
 
-/// How one kind of connection divides its third of [`Share::Caches`]. A small node has smaller page caches, and then
-/// fewer connections.
+/// The page cache size and connection limit for one kind of connection. Each kind may use a third of the memory in
+/// [`Share::Caches`]. On a node with little memory, the page caches shrink first. Once they have reached their minimum
+/// size, the number of connections is reduced.
 #[derive(Clone, Copy, Debug)]
 pub struct PageCacheBudget {
     pub(crate) cache_kib: usize,
-    /// The number of connections whose page caches fit.
+    /// Maximum number of connections whose page caches fit in the budget.
     pub connections_max: usize,
 }
 
 impl PageCacheBudget {
-    /// Returns the budget of read connections.
+    /// Returns the page cache budget for read connections.
     pub fn for_readers() -> Self {
         Self::divide_among(32)
     }
 
-    /// Returns the budget of interactive transactions, which are often idle and therefore more numerous.
+    /// Returns the page cache budget for interactive transactions. They are often idle, so the budget is divided among
+    /// more connections than the budget for readers.
     pub fn for_forks() -> Self {
         Self::divide_among(256)
     }
@@ -51,7 +55,8 @@ impl PageCacheBudget {
     }
 }
 
-/// Returns whether the node's caches exceed their share, which only very large schemas can cause.
+/// Returns whether the node's caches exceed the memory limit of [`Share::Caches`], which only very large schemas can
+/// cause.
 pub(crate) fn are_caches_full() -> bool {
     Share::Caches.used() > Share::Caches.limit()
 }
@@ -62,7 +67,7 @@ struct MemoryAccount {
     used: Cell<i64>,
     /// The value that `used` may reach without a larger reservation. Unlimited outside a scope.
     granted: Cell<i64>,
-    /// The limit of a write, or `None` for a read.
+    /// The memory limit in bytes if the current statement is a write, or `None` for a read.
     write_bytes_max: Cell<Option<i64>>,
     reservation: RefCell<Reservation>,
     /// Why the current read was denied more memory.
@@ -70,8 +75,8 @@ struct MemoryAccount {
 }
 
 thread_local! {
-    // The account has no destructor, because SQLite may free memory while the thread's destructors run. Its reservation
-    // is empty outside a scope.
+    // The account has no destructor, because SQLite may free memory while the thread's destructors run. No reserved
+    // memory is leaked, because the account's reservation is empty outside a `MemoryScope`.
     static ACCOUNT: ManuallyDrop<MemoryAccount> = const {
         ManuallyDrop::new(MemoryAccount {
             used: Cell::new(0),
@@ -87,10 +92,11 @@ thread_local! {
 ///
 /// | Statement | Condition | Consequence |
 /// | --- | --- | --- |
-/// | read | [`Share::Results`] is exhausted, or the backstop cancels the read | the read fails |
+/// | read | [`Share::Results`] is exhausted, or the memory monitor cancels the read | the read fails |
 /// | write | exceeds its own limit | the leader discards the write; a follower pauses applying entries (invariant D4) |
 ///
-/// A write is counted toward [`Share::Apply`], but the state of the pool never makes it fail.
+/// The memory monitor (`memory::start_backstop`) cancels the largest requests when the process is near its memory
+/// limit. A write is counted toward [`Share::Apply`], but never fails because the node's memory pool is exhausted.
 pub(crate) struct MemoryScope(());
 
 impl MemoryScope {
@@ -150,8 +156,9 @@ impl MemoryAccount {
                 self.granted.set(granted.min(bytes_max));
             }
             None => {
-                // The page cache is paid for by `Share::Caches`. With the steps that are also free, an ordinary query
-                // works even while large queries occupy their whole share.
+                // Do not reserve memory for the page cache, which is already counted in `Share::Caches`. Also exempt
+                // three more steps, so that an ordinary query works even while large queries occupy all of
+                // `Share::Results`.
                 let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * STEP_BYTES as usize;
                 if let Err(denial) = reservation.try_resize((granted as usize).saturating_sub(free_bytes)) {
                     self.denial.set(Some(denial));
@@ -197,7 +204,8 @@ pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
     ACCOUNT.with(|account| account.write_bytes_max.get().is_some()) || try_charge_memory(bytes as usize)
 }
 
-/// Returns whether the backstop has canceled the read on this thread. If so, [`take_memory_error`] returns the error.
+/// Returns whether the memory monitor has canceled the read on this thread because the process is near its memory
+/// limit. If so, [`take_memory_error`] returns the error.
 pub(crate) fn is_read_canceled() -> bool {
     ACCOUNT.with(|account| {
         let checked = account.reservation.borrow().check_canceled();
@@ -205,7 +213,7 @@ pub(crate) fn is_read_canceled() -> bool {
     })
 }
 
-/// Returns the error message if the current read was denied memory, and forgets the denial.
+/// Returns the error message if the current read was denied memory, and clears the recorded error.
 pub(crate) fn take_memory_error() -> Option<String> {
     let denial = ACCOUNT.with(|account| account.denial.take());
     denial.map(|denial| denial.to_string())

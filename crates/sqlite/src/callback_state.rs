@@ -42,7 +42,7 @@ impl CallbackState {
         }
     }
 
-    /// Seeds the entry's random stream.
+    /// Seeds the random number generator for the current log entry.
     pub(crate) fn seed_random(&self, seed: u64) {
         *self.random.lock() = ChaCha8Rng::seed_from_u64(seed);
     }
@@ -56,17 +56,18 @@ impl CallbackState {
         }
     }
 
-    /// Returns the number of words consumed from the entry's random stream.
+    /// Returns the number of words consumed from the entry's random number generator.
     pub(crate) fn random_position(&self) -> u128 {
         self.random.lock().get_word_pos()
     }
 
-    /// Resumes the random stream where an earlier attempt to run the entry left it.
+    /// Restores the position of the entry's random number generator, so that it continues where an earlier attempt to
+    /// run the entry stopped.
     pub(crate) fn set_random_position(&self, position: u128) {
         self.random.lock().set_word_pos(position);
     }
 
-    /// Fills `bytes` from the entry's random stream.
+    /// Fills `bytes` from the entry's random number generator.
     pub(crate) fn fill_random(&self, bytes: &mut [u8]) {
         self.random.lock().fill_bytes(bytes);
     }

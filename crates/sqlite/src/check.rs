@@ -134,7 +134,8 @@ pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
     Ok(report)
 }
 
-/// Scans the WAL of `database`. Returns `None` if there is no WAL and the WAL floor does not require one.
+/// Scans the WAL of `database`. Returns `None` if there is no WAL and the WAL floor does not require one. The WAL floor
+/// is the recorded number of frames that must be valid, because a checkpoint may have copied them to the database.
 ///
 /// # Errors
 ///

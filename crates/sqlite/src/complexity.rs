@@ -23,7 +23,7 @@ const SCHEMA_TOKENS_MAX: usize = 1_000_000;
 const SCHEMA_BYTES_MAX: usize = 32 << 20;
 
 const SCHEMA_TOO_LARGE_MESSAGE: &str =
-    "schema is too large: all definitions together are limited to 1,000,000 tokens and 32 MiB";
+    "schema is too large: the total size of all definitions is limited to 1,000,000 tokens and 32 MiB";
 
 /// [`check_statement_size`] accepts SQL shorter than this many bytes without estimating its cost. Such a statement has
 /// few tokens, and SQLite's parser limits its nesting.

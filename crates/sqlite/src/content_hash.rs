@@ -135,7 +135,8 @@ struct Table {
 enum RowOrderKey {
     /// The rowid. Contains a name from [`ROWID_NAMES`] that none of the table's columns uses.
     Rowid(&'static str),
-    /// The rowid, which cannot be selected because the table has a column for every name in [`ROWID_NAMES`].
+    /// The rowid, in a table where it cannot be selected because the table has a column for every name in
+    /// [`ROWID_NAMES`].
     Shadowed,
     /// The primary key of a `WITHOUT ROWID` table, as ORDER BY terms.
     Primary(Vec<String>),

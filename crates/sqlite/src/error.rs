@@ -111,7 +111,7 @@ pub enum Error {
         age_max: Duration,
     },
     /// A database received from another node does not match what that node sent (invariant D7).
-    #[error("invalid database transfer: {0}")]
+    #[error("invalid database received from another node: {0}")]
     Transfer(String),
     /// A dump requested a table or view that does not exist.
     #[error("no such table: {missing}; {}", available_tables_hint(available))]

@@ -54,7 +54,8 @@ pub struct Extensions(Arc<ExtensionsState>);
 #[derive(Debug, Default)]
 struct ExtensionsState {
     available: Vec<LocalExtension>,
-    /// Libraries cached by earlier runs, some of which may still be enabled.
+    /// Libraries that were cached in the data directory before the node last restarted. Some of them may still be
+    /// enabled.
     cached: Mutex<Vec<Library>>,
     enabled: RwLock<EnabledExtensions>,
     /// Incremented whenever `enabled` changes.
@@ -329,7 +330,7 @@ impl BuiltIn {
     }
 }
 
-/// File name of a library while it is being written.
+/// Temporary file name under which a library is written before it is renamed to its final name.
 const UNFINISHED_FILE_NAME: &str = ".unfinished";
 
 /// A SQLite extension in a shared library.

@@ -130,13 +130,15 @@ impl ForkPool {
             return Err(Error::Busy);
         }
         let slot = ForkSlot::acquire(&self.state, self.open_max)?;
-        // With a very large schema, the copies of the schema limit the number of forks. Read-only forks reach their
-        // limit first, so that idle readers cannot lock out writers.
+        // Each connection keeps its own parsed copy of the schema, so with a very large schema, memory limits the
+        // number of forks. Read-only forks may use only three quarters of the memory budget for caches, so that idle
+        // read-only transactions cannot prevent write transactions from starting.
         let quarters = if options.is_read_only { 3 } else { 4 };
         let is_full = Share::Caches.used() > Share::Caches.limit() / 4 * quarters && self.open_count() > 1;
         let idle = self.take_idle();
         disk::clear_failure();
-        // Each connection parses the whole schema, so opening a connection needs memory like a read.
+        // Each connection parses the whole schema when it is opened. Account for that memory in the same way as for a
+        // read.
         let memory_scope = MemoryScope::for_read();
         let connection = idle.map_or_else(|| self.open_connection(), Ok);
         let mut connection = connection.map_err(accounting::busy_if_out_of_memory)?;
@@ -222,7 +224,7 @@ impl ForkPool {
     }
 }
 
-/// One of the pool's slots for an open fork. Released on drop.
+/// A permit for one open fork, which counts toward the pool's limit until it is dropped.
 struct ForkSlot(Arc<Mutex<PoolState>>);
 
 impl ForkSlot {
@@ -255,11 +257,11 @@ struct ForkConnection {
     /// The read connection on which the next snapshot is taken, or `None` while a [`ForkSnapshot`] owns that
     /// connection.
     reader: Option<CachedConnection>,
-    /// The version of the schema and the statistics that the connection has cached, or `None` if a transaction may have
-    /// changed them.
+    /// The schema version for which the connection has cached the schema and the query planner statistics, or `None` if
+    /// a transaction may have changed either of them.
     schema_version: Option<[u8; 4]>,
     generation: Generation,
-    /// Revision of the extensions that the connection has loaded.
+    /// The revision of the enabled extension set at the time the connection loaded its extensions.
     extensions_revision: u64,
 }
 
@@ -459,8 +461,9 @@ impl Fork {
         outcome
     }
 
-    /// Describes the first statement of `text` against the fork's schema. Returns `None` for a PRAGMA, which does not
-    /// depend on the schema and must not be prepared here, because preparing a PRAGMA can already carry it out.
+    /// Returns the parameters and result columns of the first statement in `text`, using the fork's schema. Returns
+    /// `None` for a PRAGMA. A PRAGMA does not depend on the schema, and must not be prepared here, because some PRAGMAs
+    /// take effect as soon as they are prepared.
     pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
         let verb = sql::tokenize(text).find(|word| !sql::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
         let connection = self
@@ -476,7 +479,7 @@ impl Fork {
                     ..describe_prepared(&mut statement)
                 }
             })),
-            // Quorlite carries out libSQL's ALTER COLUMN itself, because SQLite cannot parse it.
+            // SQLite cannot parse libSQL's ALTER COLUMN, but the statement is valid, because Quorlite implements it.
             Err(_) if AlterColumn::parse(text).is_some() => Ok(StatementDescription::default()),
             Err(error) => Err(connection
                 .context

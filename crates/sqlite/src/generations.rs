@@ -71,7 +71,8 @@ pub struct Generation {
 /// A generation that is being built. Dropping it without [`GenerationStore::switch`] deletes its directory.
 #[derive(Debug)]
 pub struct PendingGeneration {
-    // Declared first so that it is dropped first: the directory must be gone before `is_building` returns false.
+    // Declared first so that it is dropped first. The directory must be deleted before `GenerationStore::is_building`
+    // returns false.
     generation: Generation,
     _unfinished: Arc<()>,
 }
@@ -269,7 +270,7 @@ impl Drop for GenerationDir {
             return;
         }
         if let Err(error) = self.remover.remove(&self.dir) {
-            // The next startup retries the deletion.
+            // A warning is enough, because the next startup retries the deletion.
             tracing::warn!(%error, dir = %self.dir.display(), "could not remove old database");
         }
     }

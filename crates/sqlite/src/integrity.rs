@@ -8,7 +8,7 @@ use rusqlite::{Connection, ErrorCode};
 use crate::error;
 use crate::ffi::connection;
 
-/// Number of VM steps, or pages, between two progress callbacks during a check.
+/// Number of VM steps, or of checked pages, between two calls of the progress handler during an integrity check.
 pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
 /// Query for the quoted table names, which are needed to check one table at a time.

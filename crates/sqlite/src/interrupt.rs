@@ -25,7 +25,7 @@ pub struct Interrupt {
 #[derive(Default)]
 struct InterruptState {
     is_requested: AtomicBool,
-    /// Number of [`Interrupt::poll`] calls until `is_requested` is set, or 0 if disabled.
+    /// Number of [`Interrupt::poll`] calls that remain until `is_requested` is set, or 0 if no countdown is running.
     polls_left: AtomicU32,
     /// The interrupt handle of the writer's connection. Present only while a user statement is running.
     running_connection: Mutex<Option<InterruptHandle>>,

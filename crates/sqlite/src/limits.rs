@@ -25,8 +25,8 @@ pub struct SqlLimits {
     pub length_max: i32,
     /// Maximum length of a SQL string, in bytes.
     pub sql_length_max: i32,
-    /// Maximum memory, in bytes, that applying a committed entry may use on this node. A node pauses at an entry that
-    /// needs more, and resyncs. The leader proposes only writes that stay far below this limit.
+    /// Maximum memory, in bytes, that applying a committed entry may use on this node. If an entry needs more, the node
+    /// stops applying entries and resyncs. The leader proposes only writes that stay far below this limit.
     pub entry_memory_max: i64,
     /// Maximum size of the rows that a write request may return, in bytes. A request that exceeds it fails.
     pub reply_bytes_max: u64,
@@ -52,7 +52,8 @@ pub(crate) fn reader_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
         (Limit::SQLITE_LIMIT_LENGTH, SQLITE_LENGTH_MAX),
         (Limit::SQLITE_LIMIT_SQL_LENGTH, limits.sql_length_max),
         (Limit::SQLITE_LIMIT_ATTACHED, 0),
-        // Memory accounting is per thread and would miss SQLite's worker threads.
+        // Disable SQLite's worker threads. Memory is accounted for per thread, so their allocations would not be
+        // counted.
         (Limit::SQLITE_LIMIT_WORKER_THREADS, 0),
     ]
 }

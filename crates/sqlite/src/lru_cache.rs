@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// A cache keyed by SQL string that evicts the least recently inserted value. To mark a value as used,
-/// [`take`](Self::take) it and [`put`](Self::put) it back. Stores cost profiles and prepared statements.
+/// An LRU cache keyed by SQL string, used for prepared statements and their cost profiles. It evicts the value that was
+/// inserted longest ago. To mark a value as recently used, [`take`](Self::take) it and [`put`](Self::put) it back.
 pub(crate) struct LruCache<T> {
     /// Each value with the sequence number of its [`put`](Self::put).
     by_text: HashMap<Arc<str>, (u64, T), BuildHasherDefault<TextHasher>>,
@@ -65,7 +65,8 @@ impl Hasher for TextHasher {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Ignores the terminator byte that `str` adds. It is not needed, because each key is a single string.
+    /// Ignores the terminator byte that the `Hash` implementation of `str` appends. The terminator is not needed,
+    /// because each key is a single string.
     fn write_u8(&mut self, _: u8) {}
 
     fn finish(&self) -> u64 {

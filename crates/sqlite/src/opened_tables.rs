@@ -2,12 +2,12 @@
 //!
 //! SQLite's authorizer reports the columns that a statement names, but not the columns that `USING` and `NATURAL`
 //! compare. For example, it reports nothing about `staff` for `SELECT guess.salary FROM guess JOIN staff
-//! USING(salary)`, although the result reveals the salaries. The statement's bytecode cannot hide a table: it opens
-//! an ordinary table or an index by its root page, and a virtual table by its address in memory.
+//! USING(salary)`, although the result reveals the salaries. The statement's bytecode cannot hide a table: it opens an
+//! ordinary table or an index by its root page, and a virtual table by its address in memory.
 //!
-//! A virtual table's module prepares its own statements, whose bytecode is not available. Such a statement can contain a
-//! join only through a view, e.g. with `fts5(body, content=some_view)`. Using a virtual table whose definition names a
-//! view therefore counts as opening the tables of all views that are named in this way.
+//! A virtual table's module prepares its own statements, whose bytecode is not available. Such a statement can contain
+//! a join only through a view, e.g. with `fts5(body, content=some_view)`. Using a virtual table whose definition names
+//! a view therefore counts as opening the tables of all views that are named in this way.
 //!
 //! Source: <https://sqlite.org/opcode.html>
 
@@ -19,17 +19,19 @@ use rusqlite::ffi::{SQLITE_CORRUPT, SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 
-/// Query for the table of each root page, including the root page of the schema table itself.
+/// Query that maps each root page to the name of its table, including the root page of the schema table itself.
 const SELECT_ROOT_PAGES: &str =
     "SELECT rootpage, tbl_name FROM main.sqlite_schema WHERE rootpage>0 UNION ALL SELECT 1, 'sqlite_master'";
-/// Query for a view or trigger that may contain an implicit join, or any of these or a virtual table that may read the
-/// schema table.
+/// Query that returns a row if the schema may cause reads that SQLite does not report to the authorizer. It matches:
+///
+/// * a view or trigger whose definition contains `USING` or `NATURAL`
+/// * a view, trigger or virtual table whose definition mentions the schema table
 const SELECT_HIDDEN_READ: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
      WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
      OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
-/// Query for the definition of each virtual table and the name of each view. The schema table counts as a view, because
-/// its `rootpage` column is also checked in the bytecode.
+/// Query for the definition of each virtual table and the name of each view. The schema table is listed as if it were a
+/// view, so that a virtual table that reads its `rootpage` column is detected too.
 const SELECT_VIRTUAL_TABLES_AND_VIEWS: &str = "SELECT type='view', name, iif(type='view', name, sql) \
      FROM main.sqlite_schema WHERE type IN ('table', 'view') AND ifnull(rootpage, 0)=0 \
      UNION ALL VALUES(1, 'sqlite_master', 'sqlite_master'), (1, 'sqlite_master', 'sqlite_schema')";
@@ -39,13 +41,15 @@ const SCHEMA_ROOT_PAGE: i64 = 1;
 /// The position of `rootpage` among the columns of the schema table.
 const ROOT_PAGE_COLUMN: i64 = 3;
 
-/// The names of selected tables, by the way in which bytecode refers to them. Valid until the connection reloads its
-/// schema.
+/// Maps the identifiers that bytecode uses (the root page of an ordinary table or index, or the address of a virtual
+/// table) to table names. Contains only the tables that were selected in [`TableNames::load`], and is valid until the
+/// connection reloads its schema.
 #[derive(Default)]
 pub(crate) struct TableNames {
     by_root_page: HashMap<i64, String>,
     by_address: HashMap<Vec<u8>, String>,
-    /// Whether [`SELECT_HIDDEN_READ`] found anything.
+    /// Whether [`SELECT_HIDDEN_READ`] returned a row, i.e. whether any statement may read tables that SQLite does not
+    /// report to the authorizer.
     schema_may_hide_tables: bool,
     /// The addresses of the virtual tables that may read a view. Empty unless `schema_may_hide_tables` is set.
     view_readers: HashSet<Vec<u8>>,
@@ -83,7 +87,8 @@ impl TableNames {
         is_selected: impl Fn(&str) -> bool,
         virtual_tables: &[impl AsRef<str>],
     ) -> Result<Self, SqlError> {
-        // These statements bypass the cache, from which a client's statement could take them without authorization.
+        // Prepare these internal statements outside the statement cache. Otherwise, a client that sends the same SQL
+        // could reuse a cached statement and skip authorization.
         let connection = cached_connection.connection();
         let mut names = Self::default();
         let mut read_root_pages = || {
@@ -101,7 +106,8 @@ impl TableNames {
         let hidden_read = connection.query_row(SELECT_HIDDEN_READ, [], |_| Ok(())).optional();
         names.schema_may_hide_tables = hidden_read.map_err(to_sql_error)?.is_some();
         for name in virtual_tables.iter().map(AsRef::as_ref) {
-            // A view would lend its name to the virtual tables that it reads.
+            // Skip views. The bytecode of a view opens the virtual tables that the view reads, so `find_address` would
+            // record one of those tables under the name of the view.
             let view = connection.query_row(SELECT_VIEW, [name], |_| Ok(())).optional();
             if view.map_err(to_sql_error)?.is_some() {
                 continue;
@@ -128,7 +134,8 @@ impl TableNames {
                     row.get_ref(column)?.as_bytes().unwrap_or_default(),
                 ))
             };
-            // Remove quotes, because a name can contain them, and they are doubled in a definition.
+            // Remove all quote characters before comparing. A quote inside a name is doubled in a definition, so the
+            // name would otherwise not match.
             let unquoted = text(2)?.to_ascii_lowercase().replace(['"', '\'', '`', '[', ']'], "");
             Ok((row.get::<_, bool>(0)?, text(1)?.into_owned(), unquoted))
         });
@@ -146,10 +153,11 @@ impl TableNames {
         Ok(())
     }
 
-    /// Returns false if SQLite reports every table of the statement `sql` to the authorizer. Listing the bytecode can
-    /// double the time to prepare a statement, so it is worth skipping.
+    /// Returns whether the statement `sql` may read a table that SQLite does not report to the authorizer, e.g. through
+    /// `USING` or `NATURAL`. If it cannot, the caller can skip inspecting the bytecode, which can double the time to
+    /// prepare a statement.
     ///
-    /// This is a plain substring search, because no quoting or comment can disguise a keyword.
+    /// A plain substring search is sufficient, because no quoting or comment can disguise a keyword.
     pub(crate) fn may_hide_tables(&self, sql: &str) -> bool {
         let text = sql.as_bytes();
         let has_word_at = |start: usize, word: &[u8]| {
@@ -187,7 +195,7 @@ impl TableNames {
                     opened.names.extend(name.cloned());
                 }
                 (b"Column", _) => opened.reads_root_pages |= p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1),
-                // A trigger's program follows, which numbers its cursors separately.
+                // `Init` starts a new program, such as a trigger's. Each program numbers its cursors separately.
                 (b"Init", _) => schema_cursors.clear(),
                 (b"VOpen" | b"VUpdate", CellRef::Text(address)) => {
                     if self.view_readers.contains(address) {
@@ -230,7 +238,8 @@ fn prepare_scan<'c>(
             statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
             Ok(statement)
         }
-        // A client's statement on this table fails in the same way, on every node.
+        // Ignoring these errors is safe, because a client's statement on this table fails in the same way on every
+        // node.
         Err(error) if [SQLITE_ERROR, SQLITE_CORRUPT, SQLITE_TOOBIG].contains(&error.primary_code()) => Ok(None),
         Err(error) => Err(error),
     }

@@ -71,7 +71,7 @@ struct CapturedChanges {
     tables_valid_from: usize,
     /// Cache of encoded [`ChangedTable`]s (a table's name and columns) by table name. Cleared on every schema change.
     encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
-    /// The length of `spool` when a savepoint was last opened, by nesting depth.
+    /// The length of `spool` at the time each savepoint was opened, indexed by the savepoint's nesting depth.
     savepoints: Vec<u64>,
     /// The error that caused changes to be lost, if any.
     failure: Option<io::Error>,
@@ -119,7 +119,7 @@ impl RowChanges {
         });
     }
 
-    /// Records that SQLite has opened a savepoint inside `depth` other savepoints.
+    /// Records that SQLite has opened a savepoint. `depth` is the number of savepoints that enclose it.
     pub(crate) fn open_savepoint(&self, depth: usize) {
         let mut captured = self.captured.lock();
         let length = captured.spool.len();
@@ -269,7 +269,7 @@ impl CapturedChanges {
 /// A buffer of encoded changes that spills to disk. The newest bytes are in memory, and older bytes are in a file.
 #[derive(Default)]
 struct Spool {
-    /// At most [`PART_TARGET_BYTES`] long.
+    /// The newest bytes, which have not been written to the file. At most [`PART_TARGET_BYTES`] long.
     memory: Vec<u8>,
     file: Option<TemporaryFile>,
     file_len: u64,
@@ -344,7 +344,7 @@ impl Spool {
     }
 }
 
-/// A reader over the changes in one group.
+/// A reader over one part of the spool, i.e. the encoded changes of one [`ChangeGroup`].
 struct SpoolPartReader<'s> {
     spool: &'s Spool,
     /// The range of the spool that has not been read yet.

@@ -73,7 +73,8 @@ const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx,
 pub struct ReplicaState {
     /// The last applied entry, or `None` if no entry has been applied.
     pub applied: Option<Position>,
-    /// Rolling hash of the effects of all applied entries.
+    /// Rolling hash of the effects of all applied entries. Replicas that have applied the same entries must have the
+    /// same hash.
     pub effect: u64,
     /// Timestamp of the latest entry, in microseconds since the Unix epoch.
     pub clock_us: i64,
@@ -83,7 +84,7 @@ pub struct ReplicaState {
     pub changes: i64,
     /// `total_changes()` after the last write, counted from the first entry.
     pub total_changes: i64,
-    /// Log position of the current membership, or `None` if there is none yet.
+    /// Log position of the entry that set the current cluster membership, or `None` if there is no membership yet.
     pub membership_at: Option<Position>,
     /// The cluster membership, as encoded by the Raft layer.
     pub membership: Bytes,
@@ -102,7 +103,7 @@ impl ReplicaState {
     }
 
     /// Advances the replicated clock for an entry that was proposed at `clock_us` (microseconds since the Unix epoch).
-    /// The clock can move backward if `clock_us` is far behind it; see [`clock::next_timestamp`].
+    /// If `clock_us` is far behind the replicated clock, the clock can move backward; see [`clock::next_timestamp`].
     pub fn advance_clock(&mut self, clock_us: i64) {
         self.clock_us = clock::next_timestamp(self.clock_us, clock_us);
     }
@@ -130,7 +131,7 @@ pub enum SystemTableStatus {
     Foreign,
     /// The system tables exist and contain this state.
     Present(ReplicaState),
-    /// A newer release wrote the system tables. Contains their format version.
+    /// The system tables have a newer format than this release supports. The value is their format version.
     Newer(i64),
 }
 

@@ -33,9 +33,9 @@ pub const NO_VALUES_HINT: &str = "; put the values in the same array as their st
 /// Selects the number that the "not enough args … want N got M" error reports as M. Reads and writes count differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportedCount {
-    /// The values not consumed by earlier statements. Used for reads.
+    /// Report the number of values that earlier statements have not consumed. Used for reads.
     Remaining,
-    /// All supplied values. Used for writes.
+    /// Report the total number of values that the client supplied. Used for writes.
     Supplied,
 }
 

@@ -356,8 +356,9 @@ impl WalFrameReader {
         self.committed_frames
     }
 
-    /// Reads from the first invalid frame to the end of the file, and returns how many of those frames carry the salts
-    /// in the WAL header. Call this after [`Self::read_valid_frames`] has read all valid frames.
+    /// Reads from the first invalid frame to the end of the file, and returns how many of those frames have the same
+    /// salts as the WAL header, i.e. were written since the WAL last restarted. Call this after
+    /// [`Self::read_valid_frames`] has read all valid frames.
     pub(crate) fn count_trailing_frames(&mut self) -> io::Result<u32> {
         let mut trailing = 0;
         while !self.is_at_eof {

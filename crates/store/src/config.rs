@@ -52,13 +52,15 @@ pub struct Config {
     /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind. If this is
     /// zero, only a few trailing entries are retained, so that slow followers can catch up without a snapshot transfer.
     pub retained_log_bytes: u64,
-    /// WAL size in bytes that triggers a checkpoint. Zero selects twice the default size.
+    /// WAL size in bytes that triggers a checkpoint. The default is 4 MiB. Zero selects the applier's built-in
+    /// threshold, which is 8 MiB with 4 KiB pages.
     pub snapshot_wal_bytes: u64,
     /// Maximum time that a proposal may wait to be appended to the log.
     pub apply_timeout: Duration,
-    /// Minimum time that this node works on a committed entry before it may give up and resync from a faster voter.
+    /// Lower bound on the timeout for applying one committed entry. If an entry runs longer than this, and far longer
+    /// than on the other voters, this node enters quarantine and resyncs.
     pub slow_apply_time_min: Duration,
-    /// Minimum free disk space for accepting writes, in bytes.
+    /// Minimum free disk space, in bytes. With less free space, writes are rejected.
     pub disk_watermark: u64,
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
     /// indefinitely (invariant D10).
@@ -171,7 +173,7 @@ impl Default for TransactionLimits {
 /// How long a member may be unreachable before the leader removes (reaps) it. Zero means never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReapTimeouts {
-    /// Timeout for a voter, or a learner that is waiting to be promoted.
+    /// Timeout for a voter, or for a node that is still catching up before it becomes a voter.
     pub voter: Duration,
     /// Timeout for a read replica.
     pub replica: Duration,

@@ -183,8 +183,8 @@ pub(crate) async fn run_blocking<R: Send + 'static>(
     }
 }
 
-/// Like [`run_blocking`], but runs `work` at a lower thread priority than apply and client requests. Use this for
-/// long-running work.
+/// Like [`run_blocking`], but runs `work` at a lower priority than the threads that apply entries and serve client
+/// requests. Use this for long-running work.
 pub(crate) async fn run_low_priority<R: Send + 'static>(
     runner: Runner,
     work: impl FnOnce() -> R + Send + 'static,

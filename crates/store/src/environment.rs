@@ -48,8 +48,8 @@ pub struct Environment {
     pub runner: Runner,
     /// The machine on which the node runs.
     pub machine: HostMachine,
-    /// Detects entries that crash the process. Code that exits the process for any other reason must call
-    /// [`CrashGuard::expect_exit`] first.
+    /// Detects log entries and requests that crash the process. Code that exits the process deliberately must call
+    /// [`CrashGuard::expect_exit`] first, so that the exit is not counted as a crash.
     pub crash_guard: Arc<CrashGuard>,
 }
 
@@ -112,10 +112,12 @@ pub enum Runner {
     Inline,
 }
 
-/// The threads for long queries and interactive transactions. Only the blocking pool of this runtime is used.
+/// The low-priority threads for long queries and interactive transactions. Only the blocking pool of this runtime is
+/// used.
 ///
-/// A thread cannot raise its priority again, so these threads must never be shared. Tokio takes its workers from the
-/// main runtime's blocking pool, and a worker with a lowered priority would delay Raft.
+/// A thread that has lowered its priority cannot raise it again, so these threads must never run other work. The main
+/// runtime's blocking pool is unsuitable because Tokio also takes its worker threads from that pool, and a worker with
+/// a lowered priority would delay Raft.
 static QUERY_THREADS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_current_thread()
         .thread_name("query")
@@ -128,7 +130,8 @@ impl Runner {
     /// Runs the blocking function `work` on a thread that has a lower priority than apply and client requests. `work`
     /// must not spawn tasks, because the runtime of that thread does not poll them.
     pub fn spawn_low_priority<R: Send + 'static>(self, work: impl FnOnce() -> R + Send + 'static) -> JoinHandle<R> {
-        // New threads inherit the priority of the calling thread, so the transfer runtime uses its own pool.
+        // New threads inherit the priority of the calling thread. A caller whose priority is already lowered, such as
+        // the transfer runtime, therefore uses its own runtime's pool instead of adding threads to the query pool.
         match (self == Self::Threads && !is_priority_lowered()).then(|| &*QUERY_THREADS) {
             Some(Ok(runtime)) => runtime.spawn_blocking(work),
             Some(Err(_)) | None => tokio::task::spawn_blocking(work),

@@ -84,7 +84,7 @@ pub enum Error {
     #[error("cannot find peer")]
     NoPeer,
     /// The request is too large for one log entry.
-    #[error("request of {bytes} bytes is too large: the limit is {limit}; split it into smaller requests")]
+    #[error("request of {bytes} bytes is too large: the limit is {limit} bytes; split it into smaller requests")]
     TooLarge {
         /// Size of the request: its encoded length plus an overhead per statement and parameter.
         bytes: usize,
@@ -100,10 +100,11 @@ pub enum Error {
     /// The write exceeded the leader's memory limit for one write, and was discarded.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
     WriteExceedsMemoryLimit(String),
-    /// The leader's machine ran out of memory or disk space, possibly only for a moment, and discarded the write.
+    /// The leader's machine ran out of memory or disk space, possibly only temporarily, so the leader discarded the
+    /// write.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
     WriteTooExpensive(String),
-    /// The leader does not execute the write, because the same write has recently crashed two processes.
+    /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
     #[error(
         "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
          statement, and report the crash"
@@ -158,7 +159,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns whether the leader discarded the write instead of proposing it, because of the write itself.
+    /// Returns whether the leader discarded this particular write instead of proposing it, e.g. because the write timed
+    /// out, was canceled or ran out of memory.
     pub fn is_discarded_write(&self) -> bool {
         matches!(
             self,

@@ -103,11 +103,11 @@ pub(crate) struct ReplicaHealth {
     sqlite_version: String,
     /// Peer reports, alarm history and other state that changes rarely.
     state: Mutex<State>,
-    /// True while this node suspects its own database and therefore requests a cluster-wide verification. See
-    /// [`HealthReport::is_suspect`].
+    /// True while this node's database may be corrupt or is not yet verified, so that the node requests a cluster-wide
+    /// verification. See [`HealthReport::is_suspect`].
     is_suspect: AtomicBool,
     is_verifying: AtomicBool,
-    /// Set once a verification at idle priority has timed out. Later verifications then run at a higher priority.
+    /// Set once a verification at idle CPU priority has timed out. Later verifications then run at a higher priority.
     idle_verification_timed_out: AtomicBool,
 }
 
@@ -155,8 +155,8 @@ pub(crate) struct HealthReport {
     pub entry_memory_max: i64,
     /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
     pub apply_time_max_ms: u64,
-    /// `apply_time_max_ms` covers only the entries after this index. The earlier entries were applied by a previous
-    /// process, or were part of a received database.
+    /// The node's applied index when it opened its current database. `apply_time_max_ms` covers only the entries after
+    /// this index. The earlier entries were applied by a previous process, or were part of a received database.
     pub opened_at_index: u64,
     /// The requests that have recently crashed a leader, as far as the node knows.
     pub request_crashes: Vec<RequestCrash>,
@@ -301,7 +301,8 @@ impl ReplicaHealth {
         }
     }
 
-    /// Runs future verifications at transfer priority instead of idle priority, and requests another verification.
+    /// Runs future verifications at the CPU priority of database transfers instead of idle priority, and requests
+    /// another verification.
     fn raise_verification_priority(&self) {
         self.idle_verification_timed_out.store(true, Ordering::Relaxed);
         self.is_suspect.store(true, Ordering::Relaxed);
@@ -622,7 +623,8 @@ impl DatabaseOrigin {
         info!("the database received from another node passed verification");
         if let Err(error) = statefile::remove(&self.path) {
             // The leftover origin file is harmless. It only causes the database to be verified again after a restart.
-            warn!(%error, "could not remove the file that records where the database came from");
+            warn!(%error, "could not remove the origin file of the verified database; the database will be verified again \
+                 after a restart");
         }
     }
 }

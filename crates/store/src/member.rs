@@ -44,7 +44,7 @@ pub struct ClusterMember {
     /// True if the node is configured as a voter, even while it is still catching up as a learner; false for a read
     /// replica.
     pub voter: bool,
-    /// True for a learner that becomes a voter once it has caught up.
+    /// True for a node that does not vote yet (a Raft learner), and becomes a voter once it has caught up with the log.
     pub catching_up: bool,
 }
 
@@ -74,7 +74,8 @@ pub enum RemovalPolicy {
 /// The result of a join request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddMemberOutcome {
-    /// The node was added as a learner. If it is configured as a voter, it is promoted once it has caught up.
+    /// The node was added as a non-voting member (a Raft learner). If it is configured as a voter, it is promoted once
+    /// it has caught up.
     Added,
     /// The node was already a member with this identity and address.
     Unchanged,
@@ -87,7 +88,7 @@ pub enum AddMemberOutcome {
 pub enum Role {
     /// The node is the leader.
     Leader,
-    /// A voter or learner that follows the leader.
+    /// The node is a voter or a read replica that replicates the leader's log.
     Follower,
     /// A voter that is running for election.
     Candidate,

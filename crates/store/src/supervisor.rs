@@ -51,7 +51,8 @@ pub async fn restart_on_panic<F: Future<Output = ()>>(task: &'static str, mut st
     }
 }
 
-/// Runs a critical task. If the task panics, the server shuts down.
+/// Runs a task that the server cannot operate without. If the task panics, [`wait_for_fatal_panic`] returns and the
+/// server shuts down.
 pub async fn stop_on_panic(task: &'static str, work: impl Future<Output = ()>) {
     if AssertUnwindSafe(work).catch_unwind().await.is_err() {
         count_task_panic(task);

@@ -97,8 +97,8 @@ impl FaultSuite {
         (0..self.nodes.len()).map(describe_node).collect::<Vec<_>>().join("\n")
     }
 
-    /// Sends a write to each node in rotation until one accepts it or `deadline` passes, and returns the write's log
-    /// index. The statements may be applied more than once, so they must be safe to repeat.
+    /// Sends a write to the nodes in round-robin order until one accepts it or `deadline` passes, and returns the
+    /// write's log index. The statements may be applied more than once, so they must be safe to repeat.
     pub fn write_with_retry(&self, statements: &[Statement], deadline: Instant) -> Result<u64> {
         let body = json::encode_request_body(statements);
         let mut last = "no response".to_owned();

@@ -8,11 +8,11 @@ use clap::{Parser, ValueEnum, value_parser};
 /// A guarantee that clients deliberately give up, to confirm that the checkers detect the violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum WeakenedGuarantee {
-    /// Linearizable reads are sent at level `none`.
+    /// Send linearizable reads at consistency level `none`, which allows stale results.
     Reads,
-    /// Transactions are sent one statement at a time.
+    /// Send each statement of a transaction as a separate request, which breaks atomicity.
     Batches,
-    /// Writes are retried without an idempotency key.
+    /// Retry writes without an idempotency key, which can apply them twice.
     Keys,
 }
 
@@ -28,7 +28,7 @@ pub struct ChaosArguments {
     /// Number of nodes, from 3 to 7.
     #[arg(long, default_value = "3", value_parser = RangedU64ValueParser::<usize>::from(3..=7))]
     pub nodes: usize,
-    /// Number of rounds.
+    /// Number of rounds; each round injects faults, heals them and checks the history.
     #[arg(long, default_value = "100", value_parser = value_parser!(u64).range(1..))]
     pub rounds: u64,
     /// Seconds of fault injection per round.
@@ -43,10 +43,10 @@ pub struct ChaosArguments {
     /// Enable authentication, and mutual TLS on the HTTP and Raft ports.
     #[arg(long = "secure")]
     pub is_secure: bool,
-    /// Skip fsyncs of the node files that match GLOB, but report success.
+    /// Self-test: make fsync report success without syncing, for node files that match GLOB (e.g. `*.log`).
     #[arg(long, value_name = "GLOB")]
     pub ignore_fsync: Option<String>,
-    /// Make the clients give up a guarantee.
+    /// Self-test: make the clients break GUARANTEE, to confirm that the checkers detect it.
     #[arg(long = "weaken", value_name = "GUARANTEE")]
     pub weakness: Option<WeakenedGuarantee>,
 }

@@ -47,7 +47,7 @@ pub struct WorkloadClient {
     preferred_node: NodeIndex,
     /// The highest log index that the client has received.
     highest_index: u64,
-    /// Acknowledged writes that were sent with an idempotency key.
+    /// This client's acknowledged writes that were sent with an idempotency key. `replay_keyed_write` resends them.
     keyed_writes: Vec<RecordedWrite>,
     /// The last value that the client saw in each register.
     register_values: BTreeMap<u64, i64>,
@@ -277,7 +277,7 @@ impl WorkloadClient {
             (200, Some(envelope), index) => {
                 self.preferred_node = node;
                 AttemptResult::Completed(WriteResponse {
-                    // A read-only request has no index.
+                    // The response to a read-only request has no log index.
                     index: index.unwrap_or(0),
                     envelope,
                     is_certain: true,
@@ -388,8 +388,8 @@ impl WorkloadClient {
         self.send_untracked_write(&statements);
     }
 
-    /// Sends a request from `checkers::edge_cases`. The request may succeed or fail, as long as it has the same effect
-    /// on every node.
+    /// Sends a request that is hard to execute deterministically (see `checkers::edge_cases`). The request may succeed
+    /// or fail, as long as it has the same effect on every node.
     fn send_edge_case(&mut self) {
         let (statements, is_atomic) = edge_cases::random_request(&mut self.rng);
         let path = if is_atomic {

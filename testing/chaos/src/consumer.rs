@@ -57,7 +57,7 @@ pub struct ChangeFeedConsumer {
     round: Arc<Round>,
     rng: SeededRng,
     copy: Option<DatabaseCopy>,
-    /// The copy that survives a simulated crash.
+    /// The last saved copy of the database. The consumer resumes from it after a simulated crash.
     saved: Option<DatabaseCopy>,
 }
 
@@ -187,7 +187,7 @@ impl DatabaseCopy {
             return Ok(false);
         }
         let index = number("index").or_else(|| number("schema"));
-        // A message that has no log index at this point announces the end of the stream.
+        // The only remaining message type without a log index is the end-of-stream message, which needs no action.
         let Some(index) = index else { return Ok(true) };
         if index <= self.index {
             return Err(format!(

@@ -21,8 +21,8 @@ use crate::shell;
 /// Size of the file system, which is many times the size of a node's log, WAL and database.
 const FILE_SYSTEM_BYTES: u64 = 768 * 1024 * 1024;
 
-/// Size of the fault control file, through which the suite instructs the powerloss library. The `*_FIELD` constants are
-/// the byte offsets of its fields (see tests/lib/powerloss/faults.c).
+/// Size of the fault control file, which the suite writes to configure the faults that the powerloss library injects.
+/// The `*_FIELD` constants are the byte offsets of the file's fields (see tests/lib/powerloss/faults.c).
 const FAULT_FILE_BYTES: u64 = 64;
 const FSYNC_DELAY_FIELD: u64 = 0;
 const FSYNC_COUNTDOWN_FIELD: u64 = 4;
@@ -88,7 +88,8 @@ impl FaultyDisk {
         if sandbox != Sandbox::Unavailable {
             mount_tmpfs(&shadow)?;
         }
-        // Use a subdirectory, because a power loss replaces it and a mount point cannot be replaced.
+        // Use a subdirectory of the mount, because simulating a power loss replaces the shadow directory and a mount
+        // point cannot be replaced.
         let shadow = shadow.join("now");
         std::fs::create_dir(&shadow)?;
         std::fs::create_dir_all(mount.join("disk"))?;
@@ -195,13 +196,13 @@ impl FaultyDisk {
         self.write_fault_field(FSYNC_DELAY_FIELD, &delay_us.to_ne_bytes())
     }
 
-    /// Makes the `number`-th fsync from now fail with `error`.
+    /// Makes an upcoming fsync fail with the `errno` value `error`. `number` selects the fsync: 1 means the next one.
     pub fn fail_fsync(&self, number: u32, error: u32) -> Result<()> {
         self.write_fault_field(ERRNO_FIELD, &error.to_ne_bytes())?;
         self.write_fault_field(FSYNC_COUNTDOWN_FIELD, &number.to_ne_bytes())
     }
 
-    /// Makes the `number`-th write from now fail with `error`.
+    /// Makes an upcoming write fail with the `errno` value `error`. `number` selects the write: 1 means the next one.
     pub fn fail_write(&self, number: u32, error: u32) -> Result<()> {
         self.write_fault_field(ERRNO_FIELD, &error.to_ne_bytes())?;
         self.write_fault_field(WRITE_COUNTDOWN_FIELD, &number.to_ne_bytes())

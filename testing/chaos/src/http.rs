@@ -28,7 +28,7 @@ pub enum SendError {
 pub struct ClientResponse {
     /// The status code.
     pub status: u16,
-    /// The value of the `X-Quorlite-Index` header.
+    /// The Raft log index from the `X-Quorlite-Index` header, if present.
     pub index: Option<u64>,
     /// The body.
     pub body: Vec<u8>,

@@ -26,7 +26,7 @@ enum Repair {
     Resume(NodeIndex),
     /// Stops dropping packets on these links.
     HealPartition(Vec<(NodeIndex, NodeIndex)>),
-    /// Clears the proxy's faults from one node to another.
+    /// Clears the faults that the proxy injects into traffic from the first node to the second.
     HealRoute(NodeIndex, NodeIndex),
     /// Removes the fsync delay.
     ClearDiskDelay(NodeIndex),
@@ -113,8 +113,8 @@ impl FaultInjector {
             Repair::RemoveCopy(node) => {
                 let node = &suite.nodes[*node];
                 node.copy.remove()?;
-                // The copy may have taken the node's place in the cluster while the node was running again. Restart the
-                // node so that it rejoins.
+                // The process on the copy may have replaced the original node in the cluster, even though the original
+                // process is running. Restart the original node so that it rejoins.
                 if node.kill()? {
                     node.start_after(Duration::ZERO);
                 }

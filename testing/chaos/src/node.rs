@@ -64,8 +64,8 @@ struct State {
     should_run: bool,
     is_paused: bool,
     expected_exit: Option<ExpectedExit>,
-    /// The end of the grace period after a full disk was freed. Until then, the process may still exit because of the
-    /// full disk.
+    /// The end of the grace period that starts when space is freed on a full disk. Until then, the process may still
+    /// exit because the disk was full.
     disk_full_grace_until: Option<Instant>,
     /// The earliest time for a restart.
     not_before: Instant,
@@ -185,7 +185,7 @@ impl NodeProcess {
             return Ok(ProcessEvent::Unchanged);
         };
         if !state.should_run {
-            // The thread that killed the process will reap it.
+            // Another thread killed the process on purpose and will reap it, so the exit is not reported.
             return Ok(ProcessEvent::Unchanged);
         }
         state.child = None;
@@ -244,7 +244,8 @@ impl NodeProcess {
         let Some(child) = &mut state.child else {
             return Ok(false);
         };
-        // `poll` may have reaped the process after an earlier call.
+        // Do not signal a process that has already exited. `poll` may have reaped it after an earlier call to this
+        // function.
         if child.try_wait()?.is_none() {
             child.send_signal(Signal::KILL).context("could not kill a node")?;
         }
@@ -420,7 +421,7 @@ impl NodeProcess {
         Ok(())
     }
 
-    /// Returns whether `status` is a valid result of SIGTERM.
+    /// Returns whether `status` is an acceptable exit status for a process that was sent SIGTERM.
     fn is_clean_shutdown(&self, status: ExitStatus) -> bool {
         // If SIGTERM arrives before the `nsenter` or `setpriv` wrapper has executed the server, the signal kills the
         // wrapper.

@@ -16,7 +16,7 @@ pub enum FaultKind {
     Restart,
     /// Suspends a node with SIGSTOP and later resumes it with SIGCONT.
     Pause,
-    /// A machine loses power.
+    /// One node's machine loses power.
     PowerLoss,
     /// All machines lose power simultaneously.
     Blackout,
@@ -42,7 +42,7 @@ pub enum FaultKind {
     FailedFsync,
     /// A disk write fails.
     FailedWrite,
-    /// A wall clock jumps.
+    /// A node's wall clock jumps.
     ClockJump,
     /// A node is removed from the cluster and rejoins with an empty disk.
     Replacement,
@@ -126,7 +126,7 @@ pub struct RoundPlan {
 }
 
 impl FaultKind {
-    /// Returns the name under which the fault is counted.
+    /// Returns the name of this fault type's counter in the report.
     pub fn name(self) -> &'static str {
         FAULT_KINDS
             .iter()

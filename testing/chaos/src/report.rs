@@ -14,14 +14,14 @@ use crate::sandbox::Sandbox;
 use crate::suite::FaultSuite;
 use crate::work_dir::WorkDir;
 
-/// A run with at least this many rounds fails if a supported fault type or one of the `REQUIRED_EVENTS` never occurred.
-/// Self-tests, which expect a violation, are exempt.
+/// Minimum number of rounds for the coverage check, which fails the run if a supported fault type or one of the
+/// `REQUIRED_EVENTS` never occurred. Self-tests, which expect a violation, are exempt.
 const COVERAGE_ROUNDS_MIN: u64 = 20;
 
 /// Maximum number of violations to print. The first few are the most informative.
 const PRINTED_VIOLATIONS_MAX: usize = 20;
 
-/// Events that must occur in a long run, in addition to every fault type.
+/// Events that must occur, in addition to every fault type, in a run of at least `COVERAGE_ROUNDS_MIN` rounds.
 const REQUIRED_EVENTS: &[&str] = &[
     "acknowledged",
     "rejected",

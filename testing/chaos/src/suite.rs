@@ -31,7 +31,7 @@ pub struct FaultSuite {
     pub proxy: Arc<Proxy>,
     /// The cluster's nodes, indexed by `NodeIndex`.
     pub nodes: Vec<NodeProcess>,
-    /// Number of events by name.
+    /// Counters for the report, e.g. of injected faults and transaction conflicts.
     pub counts: EventCounts,
     /// TLS and authentication settings, if `--secure` is set.
     pub security: Option<Arc<SecuritySettings>>,

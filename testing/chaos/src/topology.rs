@@ -37,7 +37,8 @@ pub struct Topology {
     /// The second byte of the loopback addresses that are used without namespaces. The byte is random to avoid
     /// conflicts with other programs.
     loopback_subnet: u8,
-    /// The active drop rules, each with the number of partitions that need it.
+    /// The active routing rules that drop packets, each with a reference count, because overlapping partitions can need
+    /// the same rule.
     rules: Mutex<BTreeMap<String, usize>>,
 }
 

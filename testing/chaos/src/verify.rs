@@ -18,7 +18,8 @@ use crate::topology::NodeIndex;
 /// Timeout for the cluster to become healthy and accept a write after all faults have ended.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long client requests may remain in flight after all faults have ended, given their timeouts.
+/// Minimum time between the end of the faults and the final write. It lets client requests that are still in flight
+/// finish or time out.
 const DRAIN_TIME: Duration = Duration::from_secs(3);
 
 impl Round {

@@ -167,8 +167,8 @@ fn check_replicas(history: &RecordedHistory, states: &[FinalState]) -> Vec<Strin
     violations
 }
 
-/// Checks the values that increments returned. No counter may return the same value twice, or return a lower value to
-/// an increment that was sent after another increment had completed.
+/// Checks the values that increments returned. A counter must never return the same value twice. If one increment
+/// completed before a second was sent, the second must return the higher value.
 fn check_increments(writes: &[RecordedWrite]) -> Vec<String> {
     let mut by_counter: BTreeMap<u64, Vec<(i64, &RecordedWrite)>> = BTreeMap::new();
     for write in writes {
@@ -226,9 +226,9 @@ impl<'w> WriteLookup<'w> {
         expected
     }
 
-    /// Checks that a read sees every write that it is required to see and that was acknowledged before the read began.
-    /// Also checks that it sees no rejected write, no write that was sent after the read ended, and no partial
-    /// transfer.
+    /// Checks that a read sees the writes that were acknowledged before it began: all such writes if the read is
+    /// linearizable, and otherwise the writes of its own client. Also checks that the read sees no rejected write, no
+    /// write that was sent after the read ended, and no partial transfer.
     fn check_read(&self, read: &RecordedRead) -> Vec<String> {
         let mut violations = self.check_read_rows(read);
         let RecordedRead { node, begin, .. } = read;

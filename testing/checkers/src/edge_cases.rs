@@ -1,5 +1,6 @@
-//! Generates requests that are hard to execute deterministically. They depend on the clock, random numbers, earlier
-//! statements on the same connection or batch boundaries, or they roll back more than their own statement.
+//! Generates requests that are hard to execute deterministically. Some depend on the clock, on random numbers, on
+//! earlier statements on the same connection, or on how a node groups log entries into batches. Others contain a
+//! statement whose failure also rolls back earlier statements.
 //!
 //! The recorded history does not track the effects of these requests. The only requirement is that they have the same
 //! effect on every node (invariant D3).

@@ -22,7 +22,7 @@ pub struct WriteId {
     pub sequence: u64,
 }
 
-/// What a write does in addition to inserting its row into the workload's `log` table.
+/// What a write does in addition to inserting its row into the workload's `log` table (a SQL table, not the Raft log).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     /// Only inserts the row.
@@ -146,7 +146,7 @@ pub struct RecordedHistory {
     pub reads: Vec<RecordedRead>,
     /// Operations on registers.
     pub operations: Vec<RegisterOperation>,
-    /// List transactions.
+    /// The list-append transactions (see the `lists` module).
     pub transactions: Vec<ListTransaction>,
     /// Loads, which are imports of database files or SQL dumps. Each load is recorded before it is sent.
     pub loads: Vec<RecordedLoad>,

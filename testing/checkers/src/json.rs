@@ -39,7 +39,7 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// Parses a response body. Returns `None` if it is not a valid envelope.
+    /// Parses a response body. Returns `None` if the body is not a valid response of the HTTP API.
     pub fn parse(body: &[u8]) -> Option<Envelope> {
         let mut tree: Value = serde_json::from_slice(body).ok()?;
         let Value::Array(results) = tree.get_mut("results")?.take() else {

@@ -24,7 +24,7 @@ use crate::history::LogicalTime;
 /// history of a thousand operations normally needs only about a thousand steps.
 const SEARCH_STEPS_MAX: u64 = 200_000;
 
-/// An operation on a register, with the value that the client saw.
+/// A read or write of a register (a row that stores one integer), with the result that the client observed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RegisterAction {
     /// A read that returned this value.
@@ -134,7 +134,7 @@ struct Search {
     /// [`find_twins`].
     twins: Vec<Option<usize>>,
     linearized: OperationSet,
-    /// Number of completed operations that are not linearized yet.
+    /// Number of operations with a known outcome that are not linearized yet. The search succeeds when this reaches 0.
     remaining: usize,
     visited: HashSet<(OperationSet, i64)>,
 }
@@ -143,11 +143,12 @@ struct Search {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct OperationSet(Box<[u64]>);
 
-/// One level of the search stack. The candidates in `next` are tried from last to first.
+/// One level of the search stack. `state` is the register's value at this point. `next` contains the indexes of the
+/// operations that can be linearized next, which are tried from last to first.
 struct SearchFrame {
     state: i64,
     next: Vec<usize>,
-    /// The operation that led to this state.
+    /// The index of the operation that was linearized to reach this frame, or `None` for the initial frame.
     via: Option<usize>,
 }
 
@@ -185,7 +186,8 @@ impl Search {
                 continue;
             };
             if operation.end.is_none() && state == frame.state {
-                // An operation that has an unknown outcome and changes nothing can be assumed not to have happened.
+                // If an operation with an unknown outcome would not change the register's value, skip it. Assuming that
+                // it never happened is equivalent.
                 continue;
             }
             self.linearize(index);

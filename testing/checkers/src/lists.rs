@@ -40,11 +40,11 @@ pub enum ListStep {
 /// The outcome of a transaction or load as its client observed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ObservedOutcome {
-    /// The transaction was acknowledged.
+    /// The transaction or load was acknowledged.
     Committed,
-    /// The transaction did not take effect.
+    /// The transaction or load did not take effect.
     Rejected,
-    /// The transaction may or may not have taken effect.
+    /// The transaction or load may or may not have taken effect.
     Unknown,
 }
 
@@ -104,7 +104,8 @@ pub fn check(transactions: &[ListTransaction], has_final_reads: bool) -> Vec<Str
     violations
 }
 
-/// Returns the reads of committed transactions, as transaction index, list and values.
+/// Returns each read of a committed transaction, as the index of the transaction, the ID of the list and the values
+/// that were read.
 fn committed_reads(transactions: &[ListTransaction]) -> impl Iterator<Item = (usize, u64, &[i64])> {
     let done = transactions
         .iter()
@@ -219,7 +220,8 @@ enum Edge {
 }
 
 /// The dependency graph. It has one vertex per transaction, followed by one auxiliary vertex per completion time. The
-/// auxiliary vertices are chained in time order, so that real-time order needs only a linear number of edges.
+/// auxiliary vertices are chained in time order, so that real-time order needs only a linear number of edges instead of
+/// an edge for every pair of transactions.
 struct DependencyGraph {
     edges: Vec<Vec<(usize, Edge)>>,
     transactions: usize,
@@ -333,8 +335,9 @@ impl DependencyGraph {
         ))
     }
 
-    /// Repeatedly removes vertices without incoming edges, as in a topological sort. Returns a flag for each vertex
-    /// that is `true` if the vertex remains. Every cycle consists of remaining vertices.
+    /// Finds the vertices that may be part of a cycle, by repeatedly removing vertices without incoming edges, as in a
+    /// topological sort. Returns a flag for each vertex that is `true` if the vertex was not removed. Every cycle
+    /// consists only of such vertices.
     fn find_cycle_candidates(&self) -> Vec<bool> {
         let mut incoming = vec![0_usize; self.edges.len()];
         for (to, _) in self.edges.iter().flatten() {

@@ -16,7 +16,9 @@ pub struct RecordedLoad {
     pub outcome: ObservedOutcome,
 }
 
-/// Checks the marker rows on `node`. `loaded` contains pairs of load number and row number.
+/// Checks that each of `loads` left either all or none of its marker rows on `node`, as its outcome requires, and
+/// returns a description of each violation. `loaded` contains the node's marker rows, as pairs of load number and row
+/// number.
 pub fn check(loads: &[RecordedLoad], node: &str, loaded: &[(u64, u64)]) -> Vec<String> {
     let mut rows_by_load: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
     for (number, row) in loaded {

@@ -112,7 +112,8 @@ impl IdBase {
         self.0 + 1..self.0 + 1 + count
     }
 
-    /// Picks a random effect for a write.
+    /// Picks a random [`Effect`]: what a write does in addition to inserting its `log` row, e.g. incrementing a
+    /// counter.
     pub fn random_effect(self, rng: &mut SeededRng) -> Effect {
         match rng.weighted(&[(4, 0), (4, 1), (3, 2), (1, 3)]) {
             0 => Effect::Row,
@@ -130,13 +131,14 @@ impl IdBase {
         }
     }
 
-    /// Picks a register.
+    /// Returns the ID of a random register.
     pub fn random_register(self, rng: &mut SeededRng) -> u64 {
         self.0 + rng.between(1, REGISTER_COUNT + 1)
     }
 
-    /// Generates the steps of a client's `number`-th list transaction. `value` supplies the values to append, and must
-    /// return a different value on every call.
+    /// Generates the steps of a client's list-append transaction. `number` is the transaction's position in that
+    /// client's sequence of transactions, and determines which lists are active. `value` supplies the values to append,
+    /// and must return a different value on every call.
     pub fn random_transaction(self, rng: &mut SeededRng, number: u64, mut value: impl FnMut() -> i64) -> Vec<ListStep> {
         let first = (number / TRANSACTIONS_PER_LIST).min(LIST_COUNT - ACTIVE_LIST_COUNT);
         let count = rng.between(1, TRANSACTION_STEPS_MAX + 1);

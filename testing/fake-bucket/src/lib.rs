@@ -19,7 +19,8 @@ use tokio::task::JoinHandle;
 /// The name of the bucket.
 pub const BUCKET_NAME: &str = "nightly";
 
-/// Runs an uploader or archiver in the background until it is stopped, as the server does.
+/// A background task that runs until it is stopped. Tests use it to run a backup uploader or a log archiver in the same
+/// way as `quorlited` does.
 pub struct StoppableTask {
     stop_tx: watch::Sender<()>,
     task: JoinHandle<()>,
@@ -70,7 +71,8 @@ pub struct TestBucket {
 pub struct Object {
     /// The object's bytes.
     pub bytes: Vec<u8>,
-    /// The object's metadata: `x-amz-meta-` headers, or Google's metadata.
+    /// The object's user-defined metadata, as name and value: the `x-amz-meta-` headers in S3, or the custom metadata
+    /// in Google Cloud Storage.
     pub metadata: Vec<(String, String)>,
 }
 
@@ -86,7 +88,7 @@ struct State {
     /// repeat its request to complete the upload.
     finished: BTreeSet<usize>,
     fault: Option<Fault>,
-    /// Whether to reject uploads without a checksum, like a bucket with object lock.
+    /// Whether to reject uploads without a checksum, like a bucket with S3 Object Lock enabled.
     is_locked: bool,
     /// If set, all requests other than PUT fail with this HTTP status.
     read_fault: Option<u16>,
@@ -142,8 +144,8 @@ impl TestBucket {
         bucket
     }
 
-    /// Returns the JSON text of the `sub` object of an `s3` configuration file that refers to the object `path` in this
-    /// bucket.
+    /// Returns the S3 connection settings for the object `path` in this bucket, as JSON. The text is the value of the
+    /// `sub` field in a configuration file of type `s3`.
     pub fn s3_sub_config(&self, path: &str) -> String {
         format!(
             r#"{{"endpoint": "{}", "force_path_style": true, "region": "here", "bucket": "{BUCKET_NAME}", "path": "{path}",
@@ -159,7 +161,7 @@ impl TestBucket {
         (state.fault, state.parts_before_fault) = (fault, parts_before);
     }
 
-    /// Enables object lock, so that every upload requires a checksum.
+    /// Simulates S3 Object Lock, which makes the server reject uploads without a checksum.
     pub fn enable_object_lock(&self) {
         lock_state(&self.state).is_locked = true;
     }
@@ -253,7 +255,8 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
                 response.body.len()
             };
             for part in response.body[..sent].chunks(response.body.len() / RESPONSE_CHUNKS as usize + 1) {
-                // Skip the call if there is no pause, because even a zero-length Tokio sleep can take a millisecond.
+                // Do not call `sleep` if there is no pause, because even a zero-length Tokio sleep can take a
+                // millisecond.
                 if !pause.is_zero() {
                     tokio::time::sleep(pause).await;
                 }

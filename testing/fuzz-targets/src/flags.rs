@@ -28,7 +28,7 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
     }
 }
 
-/// Returns whether the error message `line` mentions the argument `word` or its flag name.
+/// Returns whether `line`, an error message, mentions the command-line argument `word` or the name of its flag.
 fn mentions_argument(line: &str, word: &str) -> bool {
     let name = word.trim_start_matches('-');
     let name = name.split_once('=').map_or(name, |(name, _)| name);

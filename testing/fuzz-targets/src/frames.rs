@@ -16,7 +16,7 @@ use store::{MessageKind, reencode};
 
 use crate::{Meter, with_memory_limit};
 
-/// The frame size limit for this target's streams.
+/// The maximum frame size that the frame decoder accepts in this fuzz target.
 const FRAME_BYTES_MAX: usize = 1024;
 
 type Decoder = fn(&[u8], &dyn Meter);

@@ -22,7 +22,8 @@ mod tls;
 mod users;
 
 /// Bytes of memory that a decoder may use per input byte. Parameter lists are the worst case: the two bytes `0,` become
-/// a 64-byte value, and a growing vector temporarily needs three times its old size.
+/// a 64-byte value, and a growing vector temporarily needs three times its old size. That is 96 bytes per input byte,
+/// and the limit is twice that.
 pub const MEMORY_BYTES_PER_INPUT_BYTE: usize = 192;
 
 /// Additional memory that a decoder may use regardless of the input, mostly for socket buffers.

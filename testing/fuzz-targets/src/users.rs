@@ -66,7 +66,8 @@ fn check_against_model(users: &Users, entries: &[Value], data: &[u8]) {
         let valid = Credentials::user(name, password);
         assert!(matches!(users.look_up(&valid), CredentialLookup::Unverified), "{entry}");
         let node_login = find_node_credentials(data, name);
-        // A node never takes its own credentials from an entry that has no username.
+        // `find_node_credentials` returns the credentials with which a node authenticates to its peers. It never uses
+        // an entry that has no username, so such entries are exempt from the checks of its result.
         let is_nameless = entry["username"].is_null();
         if entry["password_hash"].is_string() {
             assert!(

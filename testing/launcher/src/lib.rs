@@ -22,7 +22,8 @@ pub use ports::{Addresses, free_port};
 /// Timeout for every wait. It is longer than any startup or election takes, even on a heavily loaded machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The interval is short because benchmarks measure a node's startup time by polling.
+/// How often waits poll their condition. The interval is short because benchmarks measure a node's startup time by
+/// polling.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const LOG_TAIL_LINES: usize = 5;
@@ -66,7 +67,8 @@ impl ServerProcess {
     pub fn log(&self) -> String {
         let length = self.log.metadata().map_or(0, |metadata| metadata.len());
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
-        // A positional read does not move the file offset, which the server shares.
+        // Use a positional read, which does not move the file offset. The server writes its log through the same
+        // offset.
         match self.log.read_exact_at(&mut bytes, 0) {
             Ok(()) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(error) => format!("could not read the server's log: {error}"),
@@ -97,8 +99,8 @@ impl ServerProcess {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Sends SIGSTOP and waits until it has taken effect. The kernel stops threads one at a time, so the server could
-    /// otherwise still respond to a request after this function returns.
+    /// Sends SIGSTOP and waits until the process has stopped. The kernel stops threads one at a time, so without the
+    /// wait the server could still respond to a request after this function returns.
     pub fn pause(&self) -> io::Result<()> {
         self.send_signal(Signal::STOP)?;
         let is_running = |thread: fs::DirEntry| {

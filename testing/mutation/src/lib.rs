@@ -42,8 +42,8 @@ pub enum Mutation {
     OldTransaction,
     /// A request that fails partway keeps its earlier changes (invariant D4).
     NoSavepoint,
-    /// A deferred foreign key violation is detected only when the whole batch commits, which fails the batch (invariant
-    /// D3).
+    /// A deferred foreign key violation is not detected at the end of its own request. It is detected only when the
+    /// whole batch of log entries commits in SQLite, which fails the entire batch (invariant D3).
     DeferredForeignKey,
     /// A failed fsync of the Raft log is treated as a success (invariant D5).
     IgnoreFailedFlush,
@@ -79,10 +79,11 @@ pub enum Mutation {
     KeepRolledBackChanges,
     /// The leader commits a batch in SQLite before Raft has committed its entries (invariant D1).
     CommitBeforeQuorum,
-    /// The leader keeps the effects of a batch that it executed although Raft commits other entries, e.g. after a loss
-    /// of leadership (invariant D3).
+    /// The leader executes a batch of writes before it is replicated, and keeps the batch's changes even if Raft
+    /// commits different entries instead, e.g. after a loss of leadership (invariant D3).
     KeepOpenTransaction,
-    /// The leader proposes writes without executing them first, so they have no timeout (invariant D13).
+    /// The leader proposes writes without executing them first. That first execution is what enforces a write's
+    /// timeout, so the writes have no timeout (invariant D13).
     ProposeWithoutExecuting,
 }
 
@@ -145,11 +146,11 @@ pub fn is_active(mutation: Mutation) -> bool {
     ACTIVE_MUTATION.get() == Some(&mutation)
 }
 
-/// Directories of nodes that apply entries nondeterministically. A mutation affects all nodes in the process, whereas
-/// this fault affects only the listed nodes.
+/// Data directories of the nodes that apply entries nondeterministically. Unlike a [`Mutation`], which affects all
+/// nodes in the process, this fault affects only the listed nodes.
 static DIVERGING_DIRS: DirSet = DirSet::new();
 
-/// Directories of nodes that simulate the next release.
+/// Data directories of the nodes that behave as if they ran a newer Quorlite release. See [`start_simulating_upgrade`].
 static UPGRADED_DIRS: DirSet = DirSet::new();
 
 /// An encoded protobuf field that this release does not recognize: field number 1000, value 1.
@@ -171,8 +172,8 @@ pub fn is_diverging(path: &Path) -> bool {
     DIVERGING_DIRS.contains_ancestor_of(path)
 }
 
-/// Makes the nodes whose data is stored under `dir` simulate the next release by adding [`UNKNOWN_FIELD`] to their
-/// proposals. This tests invariant D11.
+/// Makes the nodes whose data is stored under `dir` behave as if they ran a newer Quorlite release, by adding
+/// [`UNKNOWN_FIELD`] to their proposals. This tests invariant D11.
 pub fn start_simulating_upgrade(dir: PathBuf) {
     UPGRADED_DIRS.add(dir);
 }

@@ -38,9 +38,10 @@ const RESTORE_ONE_IN: u64 = 12;
 /// An in-memory log archive: a base backup and the log entries that follow it.
 struct Archive {
     cluster_id: u64,
-    /// The index of the base backup's last entry, and the database file.
+    /// The log index of the last entry that the base backup includes, and the contents of the backup's database file.
     base_backup: (u64, Vec<u8>),
-    /// The highest write timestamp since the last clock regression, in microseconds since the Unix epoch.
+    /// The highest write timestamp since timestamps last jumped backward (a clock regression), in microseconds since
+    /// the Unix epoch.
     latest_us: i64,
     segments: Vec<ArchiveSegment>,
     /// Sampled pairs of a log index and a node's content hash at that index.
@@ -127,7 +128,8 @@ fn start_from_backup(leader: &RunningNode) -> Option<Archive> {
     })
 }
 
-/// Archives the leader's newly applied entries. Returns `None` if the leader's log does not continue the archive.
+/// Archives the leader's newly applied entries. Returns `None` if the archive cannot be continued, e.g. because the
+/// leader belongs to a different cluster or there is a gap between the archive and the leader's log.
 async fn archive_new_entries(mut archive: Archive, leader: &RunningNode) -> Option<Archive> {
     let node: &Node = &leader.node;
     if node.status().cluster_id != archive.cluster_id {

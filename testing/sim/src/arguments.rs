@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use mutation::Mutation;
 
-/// Run a cluster of production code on one thread in virtual time, with faults that a seed chooses.
+/// Simulate a Quorlite cluster on one thread in virtual time, with random faults that are reproducible from a seed.
 #[derive(Debug, clap::Parser)]
 #[command(name = "quorlite-sim", args_override_self = true)]
 pub struct SimArguments {
@@ -25,7 +25,7 @@ pub struct SimArguments {
     /// Print the nodes' logs at this level: error, warn, info, debug or trace.
     #[arg(long, value_name = "LEVEL")]
     pub log: Option<tracing::Level>,
-    /// Run each of the seeds twice, and compare the traces.
+    /// Run each seed twice and compare the traces, to check that the simulation is deterministic.
     #[arg(long = "twice")]
     pub runs_twice: bool,
     /// Run the oracle workload, which compares the results of random SQL with plain SQLite.
@@ -37,7 +37,7 @@ pub struct SimArguments {
     /// Disable a safeguard, to confirm that the checkers detect the resulting bug.
     #[arg(long = "mutate", value_name = "NAME", value_parser = parse_mutation)]
     pub mutation: Option<Mutation>,
-    /// An existing, empty directory for the run's files, which is not removed afterward.
+    /// Store the run's files in this existing, empty directory, and keep them afterward.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }

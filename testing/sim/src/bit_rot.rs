@@ -10,7 +10,8 @@ use log::testing::MemDisk;
 
 use crate::rng::SeededRng;
 
-/// Minimum number of bytes at the end of the log that stay intact. This covers a few batches of the workload.
+/// Minimum number of bytes at the end of the log that are never corrupted. This is enough for a few batches of the
+/// workload's log entries.
 const INTACT_TAIL_BYTES: usize = 8 * 1024;
 
 /// Maximum number of bits flipped per fault.
@@ -36,9 +37,11 @@ pub fn corrupt_log(disk: &MemDisk, kind: CorruptionKind, rng: &mut SeededRng) ->
     corrupt_segments(disk, &used_segments(disk), kind, rng)
 }
 
-/// Returns the segments that contain records, in order. A recycled segment file has stale data after its last record.
-/// The stale data is excluded from the used length, because recovery cannot use it as proof that an earlier record was
-/// synced.
+/// Returns the log's segments that contain records, in order, each with its used length.
+///
+/// A recycled segment file has stale data after its last record. Log recovery detects a corrupt record only if later
+/// records prove that it was synced, and stale data is no such proof. The used length therefore excludes the stale
+/// data.
 fn used_segments(disk: &MemDisk) -> Vec<Segment> {
     let mut ends = BTreeMap::new();
     let checked = recovery::check(disk, &mut |item| {

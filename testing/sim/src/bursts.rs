@@ -1,12 +1,13 @@
-//! Divides the fault phase into bursts, with frequent faults and requests, and quiet periods.
+//! Divides the fault phase (the part of a run in which faults are injected) into bursts and quiet periods. Faults and
+//! requests are frequent during a burst, and rare during a quiet period.
 //!
 //! ```text
 //!  0 s ──quiet──┤burst├────quiet────┤burst├──quiet──┤burst├─── 60 s
 //! ```
 //!
 //! Faults find the most bugs when they overlap with each other and with requests in flight. Slow events, such as a
-//! lease expiry, a verification, a purge or a late restart, need long stretches of time instead. Quiet periods provide
-//! that time at little extra cost.
+//! lease expiry, a comparison of content hashes, log compaction or a late restart, need long stretches of time instead.
+//! Quiet periods provide that time at little extra cost.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -39,8 +39,9 @@ const ATTEMPTS_MAX: u64 = 12;
 /// The `(kind, is_atomic)` pair that most writes use: an atomic `/db/execute` request.
 const ATOMIC_EXECUTE_MODE: (RequestKind, bool) = (RequestKind::Execute, true);
 
-/// A client of the mixed workload. It uses a separate RNG per feature, so that adding a feature does not change the
-/// other random choices that are made for a given seed.
+/// A client of the mixed workload, which is the simulator's default workload. The client uses a separate RNG per
+/// feature (e.g. queued writes), so that adding a feature does not change the other random choices that are made for a
+/// given seed.
 pub struct SimClient {
     world: Arc<World>,
     rng: SeededRng,
@@ -482,7 +483,7 @@ fn is_any_database_corrupt(world: &World) -> bool {
     world.machines.iter().any(|machine| machine.may_be_corrupt())
 }
 
-/// Returns whether `error` guarantees that nothing was appended to the log.
+/// Returns whether `error` guarantees that the write was not appended to the Raft log, and therefore had no effect.
 pub fn is_rejection(error: &Error) -> bool {
     error.is_discarded_write()
         || matches!(

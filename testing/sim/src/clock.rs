@@ -43,7 +43,7 @@ impl MachineClock {
         self.sync_slowdown.store(slowdown, Ordering::Relaxed);
     }
 
-    /// Sets the drift in parts per million. The error that has accumulated so far is kept.
+    /// Sets the drift in parts per million. The offset from the true time that earlier drift has caused is kept.
     pub fn set_drift(&self, drift_ppm: i64) {
         let error = self.current_error_us();
         let elapsed = self.elapsed_us();

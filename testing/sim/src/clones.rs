@@ -50,9 +50,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct ClonedData {
     /// The copied directory, which contains everything except the Raft log.
     dir: PathBuf,
-    /// The log's files.
+    /// A copy of the simulated disk that contains the Raft log.
     disk: MemDisk,
-    /// The release that wrote the data.
+    /// The Quorlite release (the current one or the simulated next one) that wrote the data.
     release: Release,
 }
 
@@ -187,7 +187,7 @@ async fn open_clone_node(
 }
 
 /// Tries to join the cluster, then keeps the clone running for a while. A clone that is admitted runs until the
-/// simulated operator has replaced it with the original node.
+/// simulated operator (the task that restores the cluster's membership) has replaced it with the original node.
 async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, front: &Frontend, rng: &mut SeededRng) {
     let targets = world.machines.iter().map(|machine| machine.address.clone()).collect();
     let summary = match timeout(STEP_TIMEOUT, front.join(targets)).await {

@@ -29,7 +29,6 @@ use crate::rng::SeededRng;
 use crate::sql;
 use crate::world::World;
 
-/// The mirrored tables.
 const MIRRORED_TABLES: [&str; 8] = [
     "log", "counter", "account", "register", "list", "counted", "loaded", "bulk",
 ];
@@ -68,7 +67,7 @@ pub struct FeedConsumer {
     /// missing entries that the surviving nodes never received, so the mirror is then discarded.
     cluster_id: u64,
     mirror: Option<Mirror>,
-    /// The state that survives a consumer crash.
+    /// The last saved copy of the mirror. The consumer resumes from it after a simulated crash.
     saved: Option<Mirror>,
 }
 
@@ -83,7 +82,7 @@ enum CatchUpError {
 }
 
 impl FeedConsumer {
-    /// Creates a consumer with no state.
+    /// Creates a consumer that has no mirror yet.
     pub fn new(world: Arc<World>) -> FeedConsumer {
         let rng = SeededRng::new(world.plan.seed, "consumer");
         FeedConsumer {
@@ -139,8 +138,9 @@ impl FeedConsumer {
         }
     }
 
-    /// Runs a DELETE for which SQLite truncates the table while change capture is disabled, and deletes row by row
-    /// otherwise.
+    /// Fills a table and then deletes all of its rows. SQLite executes this DELETE by truncating the table if change
+    /// capture is disabled, and row by row if it is enabled, so this function exercises both paths as the setting
+    /// changes.
     async fn fill_and_empty_table(leader: &Node) {
         for statements in [&FILL_TABLE_SQL[..], &["DELETE FROM emptied"]] {
             let statements = statements.iter().copied().map(Statement::new).collect();

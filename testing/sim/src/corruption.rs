@@ -23,8 +23,8 @@ mod tests;
 /// Injected corruption or divergence that may still affect a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Corruption {
-    /// Whether pages are corrupt, so that any query result may be wrong. False for injected divergence, which only
-    /// affects content that is not read until the final check.
+    /// Whether pages are corrupt, so that any query result may be wrong. False for injected divergence, which affects
+    /// only data that no client reads and that is compared only at the end of the run.
     pub affects_results: bool,
     /// Whether the machine is still applying entries differently from the other machines.
     pub is_diverging: bool,
@@ -49,7 +49,8 @@ pub fn active_generation(status: &NodeStatus) -> Option<OsString> {
 }
 
 impl Corruption {
-    /// Creates the state for page corruption in the database in `dir`. No process may have the database open.
+    /// Creates the record of page corruption that was injected into the database in `dir`. No process may have the
+    /// database open.
     pub fn of_pages(dir: &Path) -> Corruption {
         Corruption {
             affects_results: true,
@@ -76,8 +77,8 @@ impl Corruption {
             || healthy.is_some_and(|healthy| self.matches_healthy(status, healthy))
     }
 
-    /// Returns whether both nodes report the same hashes at the same indexes, after the last entry that may have
-    /// diverged.
+    /// Returns whether `status` and `healthy` report the same hashes at the same log indexes, the hashes were taken
+    /// after `through_index`, and the integrity check has passed.
     fn matches_healthy(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
         let (mine, theirs) = (&status.health, &healthy.health);
         let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);

@@ -116,7 +116,8 @@ pub struct ExploreOptions {
 struct SeedJob {
     seed: u64,
     child: Child,
-    /// The seed's running time, measured as the sum of the poll intervals.
+    /// The seed's running time. It is the sum of the parent's poll intervals instead of the wall-clock time, so that
+    /// time during which the parent is suspended does not count.
     elapsed: Duration,
     output: tempfile::NamedTempFile,
     /// The summary line from the first run of this seed, if this is the second run.

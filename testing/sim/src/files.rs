@@ -40,7 +40,7 @@ const WAL_FRAME_BYTES: usize = 4096 + 24;
 
 mod image;
 
-/// The images of one machine's files, keyed by path relative to the data directory.
+/// The in-memory models ([`FileImage`]) of one machine's SQLite files, keyed by path relative to the data directory.
 #[derive(Clone, Default)]
 pub struct MachineFiles(Arc<Mutex<BTreeMap<PathBuf, FileImage>>>);
 
@@ -120,8 +120,9 @@ impl MachineFiles {
         Ok(is_corrupted)
     }
 
-    /// Truncates a WAL in `dir` at a random point below its WAL floor, i.e. within the frames that a checkpoint copies
-    /// to the database file. Returns false if no WAL has such frames.
+    /// Truncates a WAL in `dir` at a random point within the frames that a checkpoint copies to the database file.
+    /// These frames are below the *WAL floor*, the recorded number of frames that must be present. Returns false if no
+    /// WAL has such frames.
     pub fn truncate_wal(&self, dir: &Path, rng: &mut SeededRng) -> io::Result<bool> {
         let mut images = self.0.lock();
         let floors: Vec<(PathBuf, usize)> = images
@@ -161,8 +162,8 @@ fn path_ends_with(path: &Path, suffix: &[u8]) -> bool {
     path.as_os_str().as_encoded_bytes().ends_with(suffix)
 }
 
-/// Returns the number of WAL bytes that the WAL floor covers, given the content of the floor file
-/// (docs/internals/formats.md). Assumes the default page size.
+/// Returns the size in bytes of the part of the WAL that must be present according to `floor`, the content of the WAL
+/// floor file (see docs/internals/formats.md). Assumes the default page size.
 fn checkpointed_bytes(floor: &[u8]) -> usize {
     let frames = floor.get(24..32).and_then(|bytes| bytes.try_into().ok());
     let frames = frames.map_or(0, u64::from_le_bytes);
@@ -181,7 +182,8 @@ pub fn copy_dir(from: &Path, to: &Path, relative: &Path, images: &BTreeMap<PathB
         } else if let Some(image) = images.get(&path) {
             fs::write(to.join(&path), image.current())?;
         } else if !entry.file_name().to_string_lossy().ends_with("-shm") {
-            // Skip the WAL index, which is shared memory and is rebuilt when the database is next opened.
+            // Copy every other file except the WAL index (`-shm`), which is shared memory and is rebuilt when the
+            // database is next opened.
             fs::copy(entry.path(), to.join(&path))?;
         }
     }

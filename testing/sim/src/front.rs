@@ -48,7 +48,7 @@ struct Inner {
 
 impl Frontend {
     /// Builds the server layers for `node`, which reaches its peers through `transport`. `boot_id` is a random number
-    /// that identifies this process start.
+    /// that differs each time a process starts. It is unrelated to `/boot`.
     ///
     /// # Errors
     ///

@@ -97,7 +97,8 @@ struct StartState {
     dir: PathBuf,
     rng: SeededRng,
     boots: u64,
-    /// Files that were marked as written by a newer release. The current release must reject them.
+    /// The files that the simulator marked as written by a newer release, to test a downgrade. The current release must
+    /// reject them.
     newer_files: Option<release::NewerFiles>,
 }
 
@@ -119,11 +120,11 @@ enum LogCorruption {
 /// A process whose node is open and serving requests.
 #[derive(Clone)]
 pub struct RunningNode {
-    /// The process's crash state.
+    /// The simulated process, which tracks whether it has crashed.
     pub process: Arc<SimProcess>,
     /// The node that the process runs.
     pub node: Node,
-    /// The server layers above the node.
+    /// The HTTP API, service and inter-node layers that run on top of `node`.
     pub front: Frontend,
     /// The process's view of SQLite's files.
     pub files: Arc<ProcessFiles>,
@@ -332,7 +333,8 @@ impl Machine {
     pub fn inherit_corruption(&self, from: &Machine, status: &NodeStatus) {
         let theirs = from.state.lock().corruption.clone();
         let own = &mut self.state.lock().corruption;
-        // Injected divergence belongs to the machine, so it also affects the new database.
+        // If this machine is still applying entries differently from the others, its new database will diverge too, so
+        // keep the flag.
         let is_diverging = own.as_ref().is_some_and(|corruption| corruption.is_diverging);
         *own = theirs.map(|corruption| Corruption {
             is_diverging,
@@ -617,7 +619,7 @@ impl Machine {
         config
     }
 
-    /// Serves requests until the process crashes or the node stops.
+    /// Serves requests until the process crashes or the node stops. Returns the node, which the caller must shut down.
     async fn run(&self, world: &Arc<World>, running: RunningNode) -> Option<Node> {
         let RunningNode {
             process, node, front, ..
@@ -644,7 +646,8 @@ impl Machine {
         Some(node)
     }
 
-    /// Disconnects and shuts down a crashed process, then waits out the machine's downtime.
+    /// Disconnects and shuts down a crashed process, then sleeps until the machine is due to restart. Returns the kind
+    /// of crash.
     async fn clean_up_crash(&self, world: &Arc<World>, process: &Arc<SimProcess>, node: Option<Node>) -> CrashKind {
         let crash = process.crashed().await;
         self.state.lock().io_crashes += u64::from(process.crashed_during_io());

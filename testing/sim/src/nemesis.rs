@@ -36,8 +36,8 @@ const ELECTION_POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// year.
 const WRONG_CLOCK_OFFSETS_US: [i64; 2] = [30_000_000, 365 * 24 * 3600 * 1_000_000];
 
-/// How long a node is unable to apply entries. This exceeds every timeout of the server and its clients, none of which
-/// may undo a committed entry (invariant D13).
+/// How long [`Nemesis::stall_apply`] keeps a node from applying entries. The duration exceeds every timeout of the
+/// server and its clients, to check that no timeout rolls back a committed entry (invariant D13).
 const STALL_DURATION: Duration = Duration::from_secs(32);
 
 /// Injects faults until the fault phase ends.
@@ -129,8 +129,9 @@ impl Nemesis {
         }
     }
 
-    /// Restarts a machine on the other release, which upgrades or downgrades it. If some machine has already been
-    /// upgraded, it is chosen instead of `machine` half the time, to force a downgrade.
+    /// Restarts a machine on the other release: an upgrade from the current release to the simulated next one, or a
+    /// downgrade back. If some machine has already been upgraded, it is chosen instead of `machine` half the time, to
+    /// force a downgrade.
     fn change_release(&mut self, machine: MachineId) {
         let is_next = |machine: &MachineId| {
             let running = self.world.machines[*machine].running();
@@ -428,15 +429,16 @@ impl Nemesis {
         });
     }
 
-    /// Keeps the leader from applying the entries that it commits. The other nodes show those entries to their readers
-    /// and change feeds, so the entries must survive.
+    /// Keeps the leader from applying the entries that it commits. The other nodes apply those entries and expose them
+    /// to reads and change feeds, so the entries must never be rolled back.
     fn stall_leader(&mut self) {
         if let Some((leader, _)) = self.world.leader() {
             self.stall_apply(leader);
         }
     }
 
-    /// Fills the disk that stores SQLite's files for [`STALL_DURATION`], unless the fault phase ends before that.
+    /// Keeps a node from applying entries for [`STALL_DURATION`], by filling the disk that stores SQLite's files. Does
+    /// nothing if the fault phase would end before the stall does.
     fn stall_apply(&mut self, machine: MachineId) {
         let has_time = self.world.fault_phase_elapsed() + STALL_DURATION < self.world.plan.fault_phase;
         let Some(running) = self.world.machines[machine].running().filter(|_| has_time) else {
@@ -450,9 +452,9 @@ impl Nemesis {
         });
     }
 
-    /// Makes the leader remove itself, and wipes it. Its routes are slow, so that it appends and acknowledges writes
-    /// after the last entry of the removal. Those writes must survive, even if no remaining node can apply them for a
-    /// long time.
+    /// Makes the leader remove itself from the cluster, and wipes its disk. The leader's traffic to the other nodes is
+    /// delayed, so that the leader still appends and acknowledges writes after the last log entry of its removal. Those
+    /// writes must survive, even if no remaining node can apply them for a long time.
     async fn remove_leader(&mut self) {
         let Some((leader, _)) = self.world.leader().filter(|_| self.world.plan.voters > 1) else {
             return;
@@ -553,8 +555,11 @@ impl Nemesis {
         }
     }
 
-    /// Injects a poisoned request, a poisoned entry (see [`poison`]), or a one-time crash on a page read.
-    /// The node must not treat the one-time crash as a poisoned entry.
+    /// Injects one of three faults:
+    ///
+    /// * A poisoned request, which crashes each leader that executes it (see [`poison`]).
+    /// * A poisoned entry, which commits and then crashes only `machine`.
+    /// * A one-time crash on a page read, which the node must not mistake for a poisoned entry.
     async fn inject_poison(&mut self, machine: MachineId) {
         if self.rng.one_in(3) {
             if let Some(running) = self.world.machines[machine].running() {
@@ -680,8 +685,8 @@ impl Nemesis {
             }
         }
         for machine in removed {
-            // If the machine is down, wait for it to restart, because only a running process can be crashed with a
-            // wipe.
+            // If the machine is down, wait for it to restart. The simulator wipes a disk as part of crashing a process,
+            // so it needs a running process.
             let running = self.world.machines[*machine].wait_running().await;
             running.process.crash_now(CrashKind::Wipe);
         }

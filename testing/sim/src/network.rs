@@ -113,7 +113,8 @@ impl Network {
         }
     }
 
-    /// Registers the process on `machine`. Connection attempts fail while `front` is `None`.
+    /// Registers `process` as the listener on `machine`. `front` handles the incoming streams. Connection attempts fail
+    /// while it is `None`, i.e. until the process is serving requests.
     pub fn listen(&self, machine: MachineId, process: Arc<SimProcess>, front: Option<Frontend>) {
         self.state().listeners.insert(machine, Listener { process, front });
     }
@@ -141,7 +142,7 @@ impl Network {
         }
     }
 
-    /// Changes the route from one machine to another.
+    /// Applies `change` to the route from one machine to another, e.g. to partition it or slow it down.
     pub fn update_route(&self, from: MachineId, to: MachineId, change: impl FnOnce(&mut Route)) {
         if let Some(route) = self.state().routes.get_mut(&(from, to)) {
             change(route);

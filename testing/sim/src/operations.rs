@@ -44,7 +44,7 @@ pub const WEIGHTS: &[(u64, AdminOperation)] = &[
     (3, AdminOperation::LoadFile),
 ];
 
-/// Runs administrative operations against the cluster.
+/// A simulated administrator, who takes backups and runs loads during the fault phase.
 pub struct Administrator {
     world: Arc<World>,
     rng: SeededRng,

@@ -30,7 +30,7 @@ pub enum SimFault {
     Isolation,
     /// One direction between two machines is partitioned.
     OneWayPartition,
-    /// A route is slow.
+    /// The traffic from one machine to another is slow.
     SlowRoute,
     /// The streams between two machines break.
     ConnectionReset,
@@ -40,7 +40,7 @@ pub enum SimFault {
     ClockDrift,
     /// A process is paused for a while.
     Pause,
-    /// Bits flip in the log or in SQLite's WAL while their machine is down.
+    /// Bits flip in the Raft log or in SQLite's WAL while the machine is down.
     BitRot,
     /// A write or an fsync fails.
     DiskError,
@@ -65,7 +65,7 @@ pub enum SimFault {
     PageBitRot,
     /// A node applies entries differently from the others for a while.
     Divergence,
-    /// A machine is upgraded or downgraded to the adjacent release.
+    /// A machine is upgraded to the simulated next release, or downgraded back to the current release.
     ReleaseChange,
     /// A block of the log or of SQLite's WAL is overwritten by another block while the machine is down.
     MisdirectedWrite,
@@ -75,7 +75,7 @@ pub enum SimFault {
     ClonedDirectory,
     /// The leader's clock is 30 seconds or a year ahead, until it is corrected or the leader crashes.
     WrongClock,
-    /// SQLite's disk is full for a while.
+    /// The disk that stores SQLite's files is full for a while.
     FullDisk,
     /// All processes crash, one machine is lost, and the other two recover the cluster without it.
     Recovery,
@@ -161,7 +161,8 @@ pub struct SimPlan {
     pub seed: u64,
     /// The kind of requests that clients send.
     pub workload: SimWorkload,
-    /// Duration of the fault phase.
+    /// Duration of the fault phase, which is the part of the run in which clients send requests and faults are
+    /// injected.
     pub fault_phase: Duration,
     /// The periods of the fault phase in which faults and requests are frequent.
     pub bursts: BurstSchedule,
@@ -171,7 +172,7 @@ pub struct SimPlan {
     pub faults: Vec<(u64, SimFault)>,
     /// The weight of each administrative operation. Empty if this seed runs none.
     pub operations: Vec<(u64, AdminOperation)>,
-    /// Number of voters. The first machines are voters, and the rest are read replicas.
+    /// Number of voters. The machines with the lowest numbers are the voters, and the rest are read replicas.
     pub voters: usize,
     /// The simulated apply latency: the delay before Raft is notified that a batch of entries has been applied.
     pub apply_time: Duration,
@@ -200,9 +201,10 @@ pub struct SimPlan {
     /// nodes must agree in the end. In a mutation run, the final check does not wait for such repairs, because a repair
     /// could hide the bug.
     pub has_all_safeguards: bool,
-    /// Interval between consistency checks, in milliseconds.
+    /// Interval at which nodes compare their hashes to detect divergence, in milliseconds.
     pub compare_interval_ms: u64,
-    /// Interval between automatic verifications by the leader, in milliseconds. Zero disables them.
+    /// Interval at which the leader starts a verification, in which every node hashes its full content, in
+    /// milliseconds. Zero disables automatic verifications.
     pub verify_interval_ms: u64,
 }
 
@@ -213,7 +215,8 @@ impl SimPlan {
     /// faults.
     pub fn new(seed: u64, workload: SimWorkload, mutation: Option<Mutation>) -> SimPlan {
         let mut rng = SeededRng::new(seed, "plan");
-        // Features that were added later have their own RNGs, so that existing seeds keep their behavior.
+        // Features that were added to the simulator later have their own RNGs. Sharing an RNG would change the other
+        // random choices for existing seeds.
         let mut later_rng = SeededRng::new(seed, "later");
         let mut faults = pick_fault_weights(seed, &mut rng, &mut later_rng);
         // Oracle runs and mutation runs always use three voters and no apply delay. Varying these would change which
@@ -242,8 +245,8 @@ impl SimPlan {
             faults.push((faults.iter().map(|(weight, _)| weight).sum(), fault));
         }
         let burst_total = rng.millis(6_000, 15_000);
-        // The oracle checks the SQL that clients send, and quiet periods add few requests, so an oracle run is a single
-        // burst.
+        // An oracle run is a single burst without quiet periods. The oracle only checks the SQL that clients send, and
+        // clients send few requests in a quiet period.
         let (fault_phase, bursts) = match workload {
             SimWorkload::Mixed => (
                 FAULT_PHASE,
@@ -306,9 +309,9 @@ impl SimPlan {
         machine < self.voters
     }
 
-    /// Returns the foreign keys flag for the process that runs in `dir`. The cluster takes this setting from its first
-    /// leader and must ignore the flag afterward. To test that, some processes start with the opposite flag once the
-    /// cluster has formed.
+    /// Returns the value of the foreign keys command-line flag for the process that runs in `dir`. The cluster takes
+    /// this setting from its first leader and must ignore the flag afterward. To test that, some processes start with
+    /// the opposite value once the cluster has formed.
     pub fn foreign_keys_flag(&self, dir: &Path, is_formed: bool) -> bool {
         let start = dir
             .components()

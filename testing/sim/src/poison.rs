@@ -28,25 +28,29 @@ use crate::world::World;
 const REQUEST_MARKER: &str = "this text crashes every writer";
 const ENTRY_MARKER: &str = "this text crashes one writer";
 
-/// Number of times that a client sends a poisoned request.
+/// Maximum number of times that a client sends the same poisoned request.
 const REQUEST_ATTEMPTS_MAX: u32 = 12;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Maximum time until a machine is blocked on a poisoned entry. Its process crashes up to three times.
+/// How long to wait for a node to block a poisoned entry, i.e. to stop retrying it. The node's process crashes up to
+/// three times before that.
 const BLOCKED_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for a write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The minimum number of crashes during disk operations that explains why a node is blocked on a harmless entry. By
-/// coincidence, all of those crashes may have happened while the node applied the same entry.
+/// A node blocks an entry if it crashes repeatedly while applying it. If a machine has had at least this many random
+/// crashes during disk operations, they may all have hit the same harmless entry by coincidence, so a blocked entry is
+/// not a bug.
 const COINCIDENTAL_CRASHES_MIN: u64 = 2;
 
-/// The state of the poison faults.
+/// Tracks the poisoned requests and entries that have been injected, i.e. the writes that crash the process that
+/// executes them.
 #[derive(Default)]
 pub struct Poison {
-    /// Whether a poisoned request has been sent. It stays poisonous, because a node may still resend it.
+    /// Whether a poisoned request has been sent. This flag is never cleared, because a node may resend the request at
+    /// any later time.
     has_request: AtomicBool,
     /// The machine that crashes on a poisoned entry.
     victim: Mutex<Option<MachineId>>,
@@ -56,16 +60,17 @@ pub struct Poison {
 
 /// Decides whether a write to the WAL crashes one process.
 pub struct PoisonTrigger {
-    /// The state of the faults.
+    /// The poisoned requests and entries that are active in this run.
     pub poison: Arc<Poison>,
     /// The machine on which the process runs.
     pub machine: MachineId,
-    /// The process's crash guard.
+    /// The process's crash guard, which records a crash so that the node can detect it at its next startup.
     pub crash_guard: Arc<CrashGuard>,
 }
 
 impl PoisonTrigger {
-    /// Returns whether writing `data` crashes the process. If so, leaves the sign that a fatal signal would leave.
+    /// Returns whether writing `data` to the WAL must crash the process. If so, also records the crash in the crash
+    /// guard, as a fatal signal would.
     pub fn record_if_triggered(&self, data: &[u8]) -> bool {
         let is_triggered = self.poison.is_triggered_by(self.machine, data);
         if is_triggered {
@@ -82,7 +87,7 @@ impl Poison {
             || *self.victim.lock() == Some(machine) && contains(ENTRY_MARKER)
     }
 
-    /// Makes poisoned entries harmless.
+    /// Stops poisoned entries from crashing the victim machine. Poisoned requests are not affected.
     pub fn disarm(&self) {
         *self.victim.lock() = None;
     }
@@ -127,7 +132,7 @@ pub async fn inject_poisoned_entry(world: Arc<World>, victim: MachineId) {
     world.poison.entry_count.fetch_add(1, Ordering::Relaxed);
     let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{ENTRY_MARKER}')"));
     let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
-    // Ignore the result, because the leader may be the victim.
+    // Ignore the result, because the leader itself may be the machine that crashes on this entry.
     let _ = timeout(WRITE_TIMEOUT, leader.node.write(write, WRITE_TIMEOUT)).await;
     let is_blocked = |running: RunningNode| running.node.status().blocked_entry.is_some();
     let blocked = async {

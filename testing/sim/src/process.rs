@@ -29,7 +29,7 @@ pub enum CrashKind {
 
 /// One incarnation of a node's process, from startup to crash.
 pub struct SimProcess {
-    /// The machine and incarnation number, e.g. `n2.5`, as shown in the trace.
+    /// The process's name in the trace, e.g. `n2.5` for the fifth process on machine `n2`.
     pub name: String,
     crash: watch::Sender<Option<CrashKind>>,
     scheduled_crash: Mutex<Option<(u64, CrashKind)>>,
@@ -68,7 +68,7 @@ impl SimProcess {
         }
     }
 
-    /// Returns the cluster secrets that the process knows.
+    /// Returns the process's cluster secrets, with which nodes authenticate to each other.
     pub fn secrets(&self) -> &NodeSecrets {
         &self.secrets
     }

@@ -61,8 +61,8 @@ impl InstalledRelease {
         self.is_change_pending = true;
     }
 
-    /// Performs a pending upgrade or downgrade before a process starts. `dir` is the process's directory, inside the
-    /// `machine` directory.
+    /// Performs a pending upgrade or downgrade before a process starts. `dir` is the process's data directory, and
+    /// `machine` is the directory that contains all of the machine's data directories.
     ///
     /// If `may_reject` is true, a downgrade sometimes marks files as written by the next release and returns those
     /// files. The machine then stays on the next release, and the caller must check that the current release rejects
@@ -128,12 +128,12 @@ pub fn as_next_release_frame(channel: Channel, is_request: bool, frame: &[u8]) -
     [frame, version, &UNKNOWN_FIELD].concat().into()
 }
 
-/// A kind of versioned file that only its own node reads.
+/// A kind of local file that has a format version. These files are never sent to other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum VersionedFile {
-    /// The segments of the log.
+    /// The segment files of the Raft log.
     Log,
-    /// The pointer to the current database generation.
+    /// The file that names the current database generation, i.e. the directory that contains the active database.
     Pointer,
     /// The WAL floor, which records how much of the WAL the database needs.
     Floor,

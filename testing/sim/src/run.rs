@@ -35,7 +35,8 @@ pub struct OutputOptions {
     pub log: Option<tracing::Level>,
 }
 
-/// Runs `plan` with an optional `mutation`, and prints the result. Files go in `scratch` or a new temporary directory.
+/// Runs `plan` with an optional `mutation`, and prints the result. The run's files are stored in `scratch` if it is
+/// given, and otherwise in a new temporary directory.
 ///
 /// # Errors
 ///

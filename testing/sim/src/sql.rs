@@ -25,7 +25,8 @@ pub fn read_register(node: &Node, register: u64) -> Result<i64, String> {
         .ok_or_else(|| "no such register".to_owned())
 }
 
-/// A client's row sequence numbers, all counters, and the total balance of all accounts.
+/// What a client's read returns: the sequence numbers of its rows in the `log` table, the value of each counter by ID,
+/// and the total balance of all accounts.
 pub type ClientView = (Vec<u64>, BTreeMap<u64, i64>, i64);
 
 /// Reads the [`ClientView`] of `client` from one snapshot.
@@ -154,7 +155,8 @@ pub fn run_queries(node: &Node, statements: &[Statement]) -> Result<Vec<QueryRow
         transaction: true,
         ..sqlite::QueryOptions::default()
     };
-    // Like the server, try the inline fast path first, and otherwise start over on a pooled reader.
+    // Like the server, first try to run the queries inline on the calling thread. If that does not complete, run them
+    // again from the start on a connection from the reader pool.
     if readers.query_inline(statements, &options, &mut rows) {
         return rows.into_results();
     }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Maximum size of a message from which the scratch directory's path is removed before hashing. Longer messages are
+/// The scratch directory's path is removed from messages of up to this size before they are hashed. Longer messages are
 /// assumed to contain no error text, and thus no file paths.
 const STRIPPED_MESSAGE_BYTES_MAX: usize = 4096;
 

@@ -65,7 +65,7 @@ const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which the operator and the auditor check the nodes, in milliseconds.
 const POLL_INTERVAL_MS: u64 = 300;
 
-/// In a quiet period, the auditor samples content hashes only once in this many polls.
+/// In a quiet period, the auditor samples content hashes in only one out of this many polls.
 const QUIET_POLLS_PER_HASH: u64 = 10;
 
 /// The complete state of a run.
@@ -90,7 +90,7 @@ pub struct World {
     pub active_clones: AtomicU64,
     /// The directory for the simulator's own files.
     pub scratch: PathBuf,
-    /// The state of the faults that inject writes which crash the process that executes them.
+    /// The state of the poison faults, which are writes that crash the process that executes them.
     pub poison: Arc<Poison>,
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
@@ -462,8 +462,8 @@ impl World {
         contents.len() == self.machines.len()
     }
 
-    /// Repeats verification until all nodes report the same content hash and none is in quarantine. Then commits one
-    /// more write and returns its log index.
+    /// Requests verifications, in which every node hashes its full content, until all nodes report the same content
+    /// hash and none is in quarantine. Then commits one more write and returns its log index.
     async fn wait_for_convergence(&self) -> u64 {
         loop {
             if let Some((_, leader)) = self.leader()
@@ -582,12 +582,13 @@ impl World {
     }
 }
 
-/// Returns a write that does not affect anything that the checkers count.
+/// Returns a write that advances the Raft log without changing any data that the checkers examine.
 pub fn make_filler_write() -> Statement {
     Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")
 }
 
-/// The simulated operator: adds every running node that is not a member, and retries blocked entries.
+/// The simulated operator: adds every running node that is not a cluster member, and restarts a node that has stopped
+/// applying an entry after repeated crashes, so that it retries the entry.
 async fn run_operator(world: Arc<World>) {
     loop {
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;

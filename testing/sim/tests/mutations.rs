@@ -102,7 +102,7 @@ fn detects_stale_pages_from_a_truncated_wal() {
             "lost",
             "malformed",
             "rows imply",
-            // The write's idempotency key was on a page that reverted to an old version.
+            // A retried write is applied twice if its idempotency key was on a page that reverted to an old version.
             "2 times",
             "not created by Quorlite",
         ],

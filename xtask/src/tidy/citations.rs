@@ -17,8 +17,8 @@ const INVARIANTS_PAGE: &str = "ARCHITECTURE.md";
 /// Words that identify a published work, whose sections may be cited.
 const PUBLISHED_WORK_KEYWORDS: &[&str] = &["thesis", "dissertation", "RFC"];
 
-/// Prefixes that mark a citation of a document outside the repository. The literals are split so that this file passes
-/// its own check.
+/// Prefixes that mark a citation of an unpublished document. Such citations are rejected, because a reader cannot look
+/// them up. The literals are split so that this file passes its own check.
 const UNPUBLISHED_CITATION_PREFIXES: &[&str] = &[concat!("(design", ":"), concat!("(spec", ":")];
 
 /// Path of tidy's own tests, which are exempt because they break these rules on purpose.

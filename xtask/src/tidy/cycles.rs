@@ -78,7 +78,8 @@ fn module_path(file: &str) -> ModulePath<'_> {
     }
 }
 
-/// Returns the module that `path` leads to from the module `current`. A path into another crate leads to `current`.
+/// Returns the module that `path` refers to when it appears in the module `current`. Returns `current` for a path into
+/// another crate, and `None` if `super` goes above the crate root.
 fn resolve<'t>(modules: &BTreeSet<ModulePath<'t>>, current: &[&'t str], path: &[&'t str]) -> Option<ModulePath<'t>> {
     let mut target = current.to_vec();
     for name in path {
@@ -97,7 +98,7 @@ fn resolve<'t>(modules: &BTreeSet<ModulePath<'t>>, current: &[&'t str], path: &[
 fn list_paths(code: &str) -> Vec<(usize, ModulePath<'_>)> {
     let is_in_name = |c: char| c.is_alphanumeric() || c == '_' || c == '*';
     let mut paths = Vec::new();
-    // The path before each `::{` that is still open.
+    // A stack with the path prefix of each enclosing `::{` group, e.g. `a` while scanning the inside of `a::{b, c}`.
     let mut prefixes: Vec<ModulePath<'_>> = Vec::new();
     for (index, mut rest) in code.lines().enumerate() {
         while let Some(start) = rest.find(|c| is_in_name(c) || c == '}') {
@@ -116,7 +117,7 @@ fn list_paths(code: &str) -> Vec<(usize, ModulePath<'_>)> {
             } else if path.len() > 1 && !is_group_alias {
                 paths.push((index + 1, path));
             }
-            // Skip the new name in `a::{b as c}`.
+            // In `a::{b as c}`, skip the alias `c`, which is not part of a path.
             rest = if is_group_alias {
                 after.trim_start().trim_start_matches(is_in_name)
             } else {

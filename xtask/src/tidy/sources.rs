@@ -150,8 +150,8 @@ fn check_doctests(file: &File) -> Vec<Finding> {
         .collect()
 }
 
-/// Rejects inline test modules. A module whose first line is a `mod` declaration is allowed, because it is assumed to
-/// only declare separate test files.
+/// Rejects inline test modules (`#[cfg(test)] mod tests { … }`), because tests belong in separate files. A module whose
+/// first line is a `mod` declaration is allowed, because it is assumed to only declare separate test files.
 fn check_inline_tests(file: &File) -> Vec<Finding> {
     let opens_inline_module = |line: &str| line.contains("mod ") && line.trim_end().ends_with('{');
     let declares_file = |line: &str| line.contains("mod ") && line.trim_end().ends_with(';');

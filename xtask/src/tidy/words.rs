@@ -24,7 +24,8 @@ const SLEEP_CALLS: &[&str] = &["thread::sleep", "time::sleep"];
 /// therefore allowed.
 const PAUSED_CLOCK_MARKER: &str = "start_paused";
 
-/// Directories on the project's development machines. The literals are split so that this file passes its own check.
+/// Absolute paths that exist only on the project's development machines, and must not appear in the repository. The
+/// literals are split so that this file passes its own check.
 const MACHINE_PATHS: &[&str] = &[concat!("/", "work/"), concat!("/", "root/"), concat!("/", "tmp/wt")];
 
 /// Checks all text files for machine-specific paths, and Rust files for the other rules.

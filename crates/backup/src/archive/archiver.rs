@@ -82,8 +82,8 @@ pub struct Archiver {
     next_upload_at: Instant,
     /// The error from the last base backup attempt. Cleared on success.
     upload_error: Option<String>,
-    /// The time and the applied index of the first of the current series of failed attempts to start a base backup.
-    /// Used to detect abandoned `/db/load` imports.
+    /// The time and this node's applied log index when attempts to start a base backup began to fail, or `None` if they
+    /// are not failing. Used to detect abandoned `/db/load` imports, which block base backups.
     blocked_since: Option<(Instant, u64)>,
     /// When to record the next heartbeat and check for other clusters.
     heartbeat_due: Instant,
@@ -176,9 +176,8 @@ impl Archiver {
         self.stop_base_backup().await;
     }
 
-    /// Aborts the base backup in progress at shutdown. If the archived log cannot be restored without this backup,
-    /// because no earlier base backup precedes the log, first waits up to [`SHUTDOWN_GRACE_PERIOD`] for the upload to
-    /// finish.
+    /// At shutdown, aborts the base backup that is being uploaded. If the archived log has no earlier base backup and
+    /// therefore depends on this upload, first waits up to [`SHUTDOWN_GRACE_PERIOD`] for the upload to finish.
     async fn stop_base_backup(&mut self) {
         let Some(BaseBackupUpload { mut task, _stop_tx, .. }) = self.upload.take() else {
             return;
@@ -232,7 +231,8 @@ impl Archiver {
         self.poll_base_backup(state).await;
         if state.needs_initial_backup {
             let revision = self.node.fetch_revision().await?;
-            // A cluster without data must not supersede an earlier cluster's archive in the same location.
+            // Archive nothing until the first write. Otherwise, restores would select this cluster's empty database
+            // instead of the data that an earlier cluster archived to the same location.
             if revision.is_pristine {
                 return Ok(());
             }
@@ -437,7 +437,7 @@ impl Archiver {
         info!(
             index = state.last,
             base = state.base.map_or(0, |base| base.index),
-            "resuming log archive"
+            "resuming log archiving"
         );
         Ok(state)
     }
@@ -533,8 +533,9 @@ impl Archiver {
         }
         state.bytes_since_base = 0;
         let (stop_tx, stop) = watch::channel(());
-        // Do not delete expired objects while automatic backups are disabled. They are disabled after a failed
-        // `-auto-restore`, and another cluster's objects may be the backup that this cluster failed to restore.
+        // Do not delete expired objects while automatic backups are disabled. Backups are disabled after a failed
+        // `-auto-restore`, in which case another cluster's objects may be the very data that this cluster failed to
+        // restore.
         let retention = match self.service.auto_backups_enabled().await.map_err(copy_error)? {
             true => self.retention,
             false => Retention::default(),
@@ -713,9 +714,11 @@ impl ArchiveRetention {
 
     /// Returns whether the whole archive of another cluster has expired. `seen_us` is when the other cluster last
     /// stored a base backup or heartbeat, and `own_us` lists when the current cluster stored its base backups. Two
-    /// conditions must hold: the other cluster has been inactive for the retention period and at least
-    /// [`INACTIVE_CLUSTER_DAYS_MIN`] days, and the current cluster's base backups satisfy the retention policy on their
-    /// own.
+    /// conditions must hold:
+    ///
+    /// * The other cluster has been inactive for the retention period, and for at least [`INACTIVE_CLUSTER_DAYS_MIN`]
+    ///   days.
+    /// * The current cluster's base backups alone satisfy the retention policy, e.g. they cover all of `keep_days`.
     fn is_obsolete(&self, own_us: &[i64], seen_us: i64) -> bool {
         let absent_us = days_to_us(self.retention.days.unwrap_or(0).max(INACTIVE_CLUSTER_DAYS_MIN));
         let later_us = own_us.iter().filter(|modified_us| **modified_us > seen_us);

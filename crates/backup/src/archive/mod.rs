@@ -107,8 +107,8 @@ impl Archive {
         }
     }
 
-    /// Lists the first page of `cluster`'s log segments whose last entry comes after `index`. An empty result means
-    /// that there are no such segments.
+    /// Lists the first page of `cluster`'s log segments that end after entry `index`. An empty result means that there
+    /// are no such segments.
     async fn list_segments(&self, cluster: u64, index: u64) -> Result<Vec<LogSegment>, Error> {
         let dir = format!("{}/{}", self.dir, segments_dir(cluster));
         let mut after = listing_offset_after(index);
@@ -246,8 +246,8 @@ struct BaseBackup {
 struct LogSegment {
     pub last: u64,
     pub first: u64,
-    /// The proposal time of the last entry up to `last` that changed the database, in microseconds since the Unix
-    /// epoch.
+    /// The proposal time of the most recent entry, at or before index `last`, that changed the database. The unit is
+    /// microseconds since the Unix epoch.
     pub time_us: i64,
 }
 
@@ -410,8 +410,9 @@ const HEARTBEAT_TIMEOUT_US: i64 = 3 * 600_000_000;
 /// Records that `cluster` is archiving to this location at `now_us`. Returns a description of any other clusters that
 /// are doing so concurrently.
 ///
-/// Heartbeats serve two purposes. A restore can detect that "the latest state" is ambiguous, and retention can
-/// distinguish an idle cluster from a cluster that no longer exists.
+/// Heartbeats serve two purposes. They let a restore detect that several clusters were running at the same time, in
+/// which case there is no single latest state to restore. They also let the retention policy distinguish an idle
+/// cluster from a cluster that no longer exists.
 async fn record_heartbeat(archive: &Archive, cluster: u64, now_us: i64) -> Result<Option<String>, Error> {
     let (own, others): (Vec<_>, Vec<_>) = archive
         .list_cluster_spans()

@@ -99,10 +99,9 @@ impl Recovery {
         if bases.is_empty() {
             return Err(Error::Bucket {
                 what: format!("open log archive {}", archive.describe()),
-                reason:
-                    "archive is empty; to enable archiving, start the cluster with -auto-backup and \"continuous\": \
-                     true"
-                        .to_owned(),
+                reason: "archive is empty; to enable archiving, start the cluster with -auto-backup and set \
+                     \"continuous\": true in the -auto-backup file"
+                    .to_owned(),
                 is_not_found: true,
             });
         }
@@ -111,7 +110,7 @@ impl Recovery {
         }
         if bases.is_empty() {
             return Err(Error::Invalid(format!(
-                "{} has no base backup of the specified cluster",
+                "{} has no base backup of the specified cluster; check the cluster ID",
                 archive.describe()
             )));
         }
@@ -225,9 +224,9 @@ impl Recovery {
         Ok(())
     }
 
-    /// Returns the archive's end time, in microseconds since the Unix epoch. If `until` is an index, returns the time
-    /// of the last log segment that starts at or before that index. Other targets only select the cluster and the base
-    /// backup from which to search.
+    /// Returns the time of the last archived write, in microseconds since the Unix epoch. If `until` is a log index,
+    /// only log segments that start at or before that index are considered. Any other kind of target does not limit the
+    /// result, and only selects the cluster and the base backup from which the search starts.
     pub async fn fetch_end_time_us(&self, until: RecoveryTarget) -> Result<i64, Error> {
         let base = self.base_backup_before(until)?;
         let (mut end_us, mut index) = (base.time_us, base.index);
@@ -324,8 +323,8 @@ impl Recovery {
             return Ok(own);
         }
         let Some(last) = candidates().next_back() else {
-            // The target precedes all base backups. Return the oldest cluster, so that the error shows where the
-            // archive begins.
+            // The target precedes all base backups. Return the oldest cluster, so that the error that
+            // `base_backup_before` then reports shows where the archive begins.
             return Ok(self.bases.first().map_or(0, |base| base.cluster));
         };
         let is_concurrent = |span: &&ClusterSpan| {

@@ -171,9 +171,12 @@ async fn key_file_is_private_is_never_overwritten_and_supports_rotation() {
 }
 
 /// Runs the official test vectors from <https://github.com/C2SP/CCTV/tree/main/age>. Each file starts with its expected
-/// result. Vectors for unsupported features are omitted: passphrases, ASCII armor and other key types. So are
-/// `stanza_missing_body` and `stanza_missing_final_line`, whose authentic headers the `age` crate deliberately accepts,
-/// and `stream_258_chunks`, which tests only the crate's chunk counter and takes a minute in a debug build.
+/// result. The following vectors are omitted:
+///
+/// * Vectors for unsupported features: passphrases, ASCII armor and other key types.
+/// * `stanza_missing_body` and `stanza_missing_final_line`, whose authentic headers the `age` crate deliberately
+///   accepts.
+/// * `stream_258_chunks`, which tests only the crate's chunk counter and takes a minute in a debug build.
 #[tokio::test]
 async fn decryption_matches_official_age_test_vectors() {
     let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/age");

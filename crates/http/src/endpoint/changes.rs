@@ -38,11 +38,13 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/ticket", Exactly, POST, Permission::Query, |request| Box::pin(async move { handle_ticket(request) })),
 ];
 
-/// The lifetime of a ticket, unless the client sets `ttl`.
+/// The lifetime of a ticket, unless the client sets `ttl`. A ticket is a short-lived credential that lets a browser's
+/// `EventSource` open one stream without an `Authorization` header.
 const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
 const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// The parameters that the holder of a ticket cannot change, for a live query and for the change feed.
+/// The URL parameters that a ticket is bound to, so that its holder cannot change them. `QUERY_SCOPE` applies to a live
+/// query, and `FEED_SCOPE` to the change feed.
 const QUERY_SCOPE: &[&str] = &["q"];
 const FEED_SCOPE: &[&str] = &["tables", "values"];
 
@@ -73,8 +75,8 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
         .or_else(|| request.params.text("from"))
         .map(|text| EventId::parse(&text));
     if after == Some(None) {
-        let error = "from and Last-Event-ID must be the id of the last message that you have received, or a log index \
-                     such as the raft_index of a write";
+        let error = "invalid resume position: the from parameter and the Last-Event-ID header must be the id of the last \
+             message that you have received, or a log index such as the raft_index of a write";
         return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
     }
     let (reader, cluster) = match request
@@ -122,14 +124,18 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
     }
 }
 
-/// Handles `/db/ticket`: issues a ticket for the live query in `q`, or otherwise for the change feed of `tables`.
+/// Handles `/db/ticket`: issues a ticket, which is a short-lived credential for one stream. The ticket is valid for the
+/// live query in the `q` parameter or, without `q`, for the change feed of the tables in the `tables` parameter.
 fn handle_ticket(request: &ApiRequest) -> ApiResponse {
     let ttl = request
         .params
         .text("ttl")
         .map_or(Some(TICKET_TTL_DEFAULT), |ttl| common::duration::parse(&ttl));
     let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, "ttl must be a duration between 1s and 24h");
+        return ApiResponse::failure(
+            StatusCode::BAD_REQUEST,
+            "the ttl parameter must be a duration between 1s and 24h, such as 15m",
+        );
     };
     let scope = ticket_scope(
         request,
@@ -168,7 +174,8 @@ pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
     Some(Ticket { text, scope })
 }
 
-/// Returns the scope that restricts a ticket to the request's values of the parameters `names`.
+/// Builds the scope of a ticket: one `name=value` line for each URL parameter in `names`. A ticket is valid only for
+/// requests that produce the same scope.
 fn ticket_scope(request: &ApiRequest, names: &[&str]) -> String {
     let value = |name: &str| {
         request
@@ -178,7 +185,7 @@ fn ticket_scope(request: &ApiRequest, names: &[&str]) -> String {
             .escape_ascii()
             .to_string()
     };
-    // The values are escaped, so they cannot contain the separator.
+    // The values are escaped, so they cannot contain the newline that separates the pairs.
     let pairs: Vec<String> = names.iter().map(|name| format!("{name}={}", value(name))).collect();
     pairs.join("\n")
 }
@@ -216,8 +223,9 @@ struct ChangeSource {
 }
 
 impl ChangeSource {
-    /// Reads the next changes and returns their messages. Stops at the end of a change group once `bytes_max` bytes
-    /// have been read from disk, or once [`CHUNK_BYTES`] bytes of messages are ready.
+    /// Reads the next changes and returns their messages. Stops once `bytes_max` bytes have been read from disk or
+    /// [`CHUNK_BYTES`] bytes of messages are ready, but never in the middle of a `ChangeGroup` (a batch of changes from
+    /// one log entry).
     fn read_messages(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
@@ -245,8 +253,8 @@ impl MessageSource for ChangeSource {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         loop {
             let (backlog, state) = (self.reader.backlog_bytes(), Arc::clone(&self.state));
-            // Only one stream at a time reads a long backlog, so that clients that are catching up use at most one CPU
-            // core.
+            // Allow only one stream at a time to read a long backlog of changes. This limits all clients that are
+            // catching up to one CPU core in total.
             let backlog_guard = match backlog > INLINE_BYTES_MAX {
                 true => Some(state.feed_backlog_lock.lock().await),
                 false => None,

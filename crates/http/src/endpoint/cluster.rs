@@ -326,7 +326,8 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     if let Some(reason) = status.apply_wait_reason {
         return Err(format!("[+]store is waiting: {reason}"));
     }
-    // If a restore from backup is pending at startup, the database is still empty and about to be replaced.
+    // A node is not ready while a restore from backup is pending at startup, because its database is still empty and
+    // about to be replaced.
     if !status.ready || service.is_restoring() {
         return Err("[+]store not ready".to_owned());
     }
@@ -342,8 +343,8 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     Ok(())
 }
 
-/// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns the line that `/readyz`
-/// reports.
+/// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns an error with the message
+/// for the `/readyz` response.
 async fn wait_for_commit(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
     while service.status().is_ok_and(|status| status.committed < index) {
@@ -531,11 +532,11 @@ fn cancel_query(request: &ApiRequest) -> ApiResponse {
     }
 }
 
-const FOREIGN_KEYS_NOTICE: &str =
-    "the setting takes effect on every node for all writes after this log index; existing rows are not checked";
+const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; existing rows are not \
+     checked for foreign key violations";
 const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
-const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after this log index; using -cdc-config or /db/changes \
-     enables this setting automatically";
+const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
+     /db/changes enables change capture automatically";
 
 /// The body of a request that changes cluster settings.
 #[derive(Debug, Deserialize)]

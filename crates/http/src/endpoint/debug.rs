@@ -217,7 +217,7 @@ fn collect_memstats() -> Value {
     })
 }
 
-/// Returns the samples from the last 15 minutes.
+/// Returns this node's metric samples from the last 15 minutes, for the console's charts.
 async fn handle_history(request: &mut ApiRequest) -> ApiResponse {
     ApiResponse::json_value(&request.state.history.to_json(), request.params.has_flag("pretty"))
 }

@@ -20,8 +20,8 @@ pub fn is_requested(params: &Params) -> bool {
 
 /// Builds the response to a request that does not support dry runs.
 pub fn unsupported_response() -> ApiResponse {
-    let text = "dry_run is supported only by /db/execute and /db/request, and not with queue or in a transaction or \
-         session; the request was not executed";
+    let text = "dry_run is supported only by /db/execute and /db/request, and cannot be used with the queue parameter or \
+         in a transaction or session; the request was not executed";
     ApiResponse::failure(StatusCode::BAD_REQUEST, text)
 }
 

@@ -61,7 +61,7 @@ fn render_metrics(state: &ApiState) -> String {
     page.write_unlabeled(
         "quorlite_users_file_invalid",
         MetricType::Gauge,
-        "1 if the -auth file is invalid and the previously loaded users are still active.",
+        "1 if the users file (-auth) is invalid, in which case the previously loaded users remain active.",
         u8::from(state.service.access().reload_error().is_some()),
     );
     write_backup_metrics(&mut page, &state.service);
@@ -95,13 +95,17 @@ fn write_memory_metrics(page: &mut MetricsPage) {
     page.begin_family(
         name,
         MetricType::Gauge,
-        "Size of each share of the memory limit in bytes.",
+        "Memory budget in bytes for each category of memory use (share), such as requests or caches.",
     );
     for share in Share::ALL {
         page.write_sample(name, &[("share", share.name())], share.limit());
     }
     let name = "quorlite_memory_share_used_bytes";
-    page.begin_family(name, MetricType::Gauge, "Memory reserved from each share in bytes.");
+    page.begin_family(
+        name,
+        MetricType::Gauge,
+        "Memory in bytes currently reserved in each category of memory use (share), such as requests or caches.",
+    );
     for share in Share::ALL {
         page.write_sample(name, &[("share", share.name())], share.used());
     }
@@ -169,7 +173,11 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     let service = &state.service;
     let (counters, queue) = (service.counters(), service.queue());
     let name = "quorlite_http_events_total";
-    page.begin_family(name, MetricType::Counter, "Counters from the http map of /debug/vars.");
+    page.begin_family(
+        name,
+        MetricType::Counter,
+        "Total number of HTTP API events, by event; also reported under http in /debug/vars.",
+    );
     for (event, count) in counters.requests.all() {
         page.write_sample(name, &[("event", event)], count);
     }
@@ -185,7 +193,7 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     page.write_unlabeled(
         "quorlite_reads_running",
         MetricType::Gauge,
-        "Number of running or waiting reads.",
+        "Number of read requests that are running or waiting to run.",
         service.reads().queries.count(),
     );
     page.write_unlabeled(
@@ -202,7 +210,11 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
         queue.pending_count(),
     );
     let name = "quorlite_queue_events_total";
-    page.begin_family(name, MetricType::Counter, "Counters from the queue map of /debug/vars.");
+    page.begin_family(
+        name,
+        MetricType::Counter,
+        "Total number of write queue events, by event; also reported under queue in /debug/vars.",
+    );
     for (event, count) in counters.queue.all() {
         page.write_sample(name, &[("event", event)], count);
     }
@@ -241,7 +253,7 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
     page.begin_family(
         name,
         MetricType::Counter,
-        "Counters from the uploader map of /debug/vars.",
+        "Total number of automatic backup upload events, by event; also reported under uploader in /debug/vars.",
     );
     for (event, count) in service.counters().uploader.all() {
         page.write_sample(name, &[("event", event)], count);
@@ -276,7 +288,8 @@ fn write_archive_metrics(page: &mut MetricsPage, archive: &LogArchiveStatus) {
     page.write_unlabeled(
         "quorlite_archive_age_seconds",
         MetricType::Gauge,
-        "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
+        "Age in seconds of the most recent point in time that can be restored from the log archive, or +Inf if \
+         there is none.",
         archive.restorable_until.map_or("+Inf".to_owned(), age),
     );
     page.write_unlabeled(
@@ -302,12 +315,13 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
         ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
         ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
-        ("quorlite_mispredicted_batches_total", Counter, "Total number of write batches that this node executed as the leader and had to roll back because the log differed.", status.mispredicted_batches),
+        ("quorlite_mispredicted_batches_total", Counter, "Total number of write batches that this node executed as the leader and then rolled back because Raft \
+             did not commit exactly those entries.", status.mispredicted_batches),
         ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
-        ("quorlite_raft_purged_index", Gauge, "Index of the last purged log entry.", status.purged),
+        ("quorlite_raft_purged_index", Gauge, "Index of the last Raft log entry that was deleted by log compaction.", status.purged),
         ("quorlite_log_bytes", Gauge, "Size of the Raft log on disk in bytes.", status.log_bytes),
         ("quorlite_log_flushes_total", Counter, "Total number of log fsyncs.", status.log_flushes),
-        ("quorlite_snapshots_total", Counter, "Total number of snapshots taken.", status.snapshots),
+        ("quorlite_snapshots_total", Counter, "Total number of Raft snapshots taken by this node.", status.snapshots),
         ("quorlite_snapshots_installed_total", Counter, "Total number of snapshots installed.", status.restores),
     ];
     for (name, kind, help, value) in unlabeled {
@@ -336,8 +350,9 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
     #[rustfmt::skip]
     let unlabeled: [(&str, MetricType, &str, u64); 6] = [
         ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
-        ("quorlite_quarantines_total", Counter, "Total number of quarantines.", health.quarantines),
-        ("quorlite_divergence_alarms_total", Counter, "Total number of replica divergence alarms.", health.alarms),
+        ("quorlite_quarantines_total", Counter, "Total number of times that this node was quarantined because its data was corrupt or had diverged.", health.quarantines),
+        ("quorlite_divergence_alarms_total", Counter, "Total number of alarms that this node raised because it detected divergence between the databases of \
+             different nodes.", health.alarms),
         ("quorlite_resyncs_total", Counter, "Total number of resyncs that ended a quarantine.", health.resyncs),
         ("quorlite_effect_hash_index", Gauge, "Log index of the latest rolling hash of write effects, which is used to detect divergence.", index(health.effect)),
         ("quorlite_content_hash_index", Gauge, "Log index of the latest hash of the whole database, which is used to detect divergence.", index(health.content)),
@@ -376,7 +391,7 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
     page.write_unlabeled(
         "quorlite_applied_batches_total",
         MetricType::Counter,
-        "Total number of apply batches (SQLite transactions).",
+        "Total number of batches of log entries applied to the database; each batch is one SQLite transaction.",
         batches,
     );
     let changes = count(&metrics.leader_changes);
@@ -450,17 +465,18 @@ fn write_peer_metrics(page: &mut MetricsPage, service: &Service) -> Result<(), E
     for (name, help, counters) in [
         (
             "quorlite_cluster_events_total",
-            "Counters from the cluster map of /debug/vars.",
+            "Total number of inter-node request events, by event; also reported under cluster in /debug/vars.",
             peers.cluster,
         ),
         (
             "quorlite_proxy_events_total",
-            "Counters from the proxy map of /debug/vars.",
+            "Total number of events for requests forwarded to the leader, by event; also reported under proxy in \
+             /debug/vars.",
             service.counters().proxy.all(),
         ),
         (
             "quorlite_mux_events_total",
-            "Counters from the mux map of /debug/vars.",
+            "Total number of inter-node connection events, by event; also reported under mux in /debug/vars.",
             peers.mux,
         ),
     ] {

@@ -61,14 +61,14 @@ pub enum PathMatch {
     Prefix,
 }
 
-/// The content type that a route sets on an empty 401 response.
+/// The `Content-Type` that a route sets on a response without a body, such as a 401 response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EmptyContentType {
     Json,
     Nothing,
 }
 
-/// Creates a route whose empty 401 response has the JSON content type.
+/// Creates a route that sets the JSON content type even on a response without a body, such as a 401 response.
 pub const fn json_route(
     path: &'static str,
     path_match: PathMatch,
@@ -86,7 +86,7 @@ pub const fn json_route(
     }
 }
 
-/// Creates a route whose empty 401 response has no content type.
+/// Creates a route that sets no content type on a response without a body, such as a 401 response.
 pub const fn plain_route(
     path: &'static str,
     path_match: PathMatch,

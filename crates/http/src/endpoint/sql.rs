@@ -130,8 +130,8 @@ async fn run_in_session(
     let wants_visible_index =
         kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
     if wants_visible_index && request.caller.identity.tables().is_some() {
-        let text = "visible_index is not available to users who are restricted to specific tables; use the raft_index \
-             of a strong read instead";
+        let text = "the visible_index parameter is not available to users who are restricted to specific tables; run the \
+             query with level=strong and use the raft_index of that read instead";
         return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
     }
     if wants_visible_index {
@@ -155,7 +155,9 @@ async fn run_in_session(
     let mut session = Session::resume(request.service(), &request.caller, state);
     session.keyed = keyed;
     let mut served = session.run(kind, sql, make_encoder).await;
-    // If a resent write failed without reaching the log, an earlier attempt must not take effect either.
+    // This request may be a retry with an idempotency key. If it failed without reaching the log, the client will
+    // assume that the write had no effect, so make sure that an earlier attempt with the same key cannot take effect
+    // later.
     let is_key_unused = match served.as_ref().map(|served| &served.response) {
         Ok(SqlResponse::Reply(reply)) => reply.index == 0,
         Ok(SqlResponse::Rows(_)) => false,
@@ -256,9 +258,10 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     failure::sql_error(request, error)
 }
 
-/// If the request does nothing but change [`Setting`]s, returns an optional warning for each statement that the setting
-/// is lost when the request ends. ORMs send such requests when they connect. A statement that sets a pragma to its
-/// default value gets no warning.
+/// Warns the client that its PRAGMA settings are lost when the request ends. This applies only to a request in which
+/// every statement changes a [`Setting`], as ORMs send when they connect; for any other request, the result is empty.
+///
+/// Returns one element per statement. The element is `None` if the statement sets the pragma to its default value.
 fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
     let setting = |statement: &Statement| match sql::classify(&statement.sql) {
         StatementKind::Set(setting, is_on) => Some((setting, is_on)),
@@ -343,7 +346,8 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
     })
 }
 
-/// Parses a JSON body without stalling other tasks. Parsing is about eight times as fast as encoding rows.
+/// Parses a JSON body without stalling other tasks. The size passed to `run_cpu_bound` is divided by 8, because parsing
+/// is about eight times as fast as encoding rows.
 fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
     run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
 }

@@ -687,8 +687,8 @@ fn clock_skew_section(status: &NodeStatus) -> Value {
     Value::Object(status.clock_skews_us.iter().map(seconds).collect())
 }
 
-/// Describes the idempotency keys that this node still stores. Every key that was used after the log index
-/// `known_since_index` is among them.
+/// Describes the idempotency keys that this node still stores. They include every key that was used after the log index
+/// `known_since_index`.
 fn idempotency_keys_section(known: &KnownKeys) -> Value {
     let since = u64::try_from(known.since_us).ok().filter(|us| *us > 0);
     let since = since.map(|us| writer::format_time(SystemTime::UNIX_EPOCH + Duration::from_micros(us)));

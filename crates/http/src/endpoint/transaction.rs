@@ -42,8 +42,8 @@ static TRANSACTION_HEADER: HeaderName = HeaderName::from_static("x-quorlite-tran
 static SESSION_HEADER: HeaderName = HeaderName::from_static("x-quorlite-session");
 
 /// The error message for an invalid `/db/transaction` body.
-const INVALID_BEGIN_BODY_MESSAGE: &str = "expected {\"mode\": MODE}, where MODE is deferred (the default), write, concurrent or read, and optionally \
-     \"foreign_keys\": true or false";
+const INVALID_BEGIN_BODY_MESSAGE: &str = "invalid request body: expected {\"mode\": MODE}, where MODE is deferred (the default), write, concurrent or \
+     read; the object may also contain \"foreign_keys\": true or false";
 
 /// The body of a `/db/transaction` request.
 #[derive(Debug, Default, Deserialize)]
@@ -167,7 +167,7 @@ pub fn with_session_headers(request: &ApiRequest, mut response: ApiResponse, sta
     response
 }
 
-/// Returns whether `request` belongs to a session that outlasts it.
+/// Returns whether `request` is part of a session that continues across requests.
 pub fn has_session(request: &ApiRequest) -> bool {
     request.headers.contains_key(&SESSION_HEADER)
 }

@@ -200,7 +200,11 @@ async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
     request.increment_counter(|requests| &requests.loads);
     let session = match transaction::parse_session(request) {
         Ok(session) if session.transaction().is_none() => session,
-        Ok(_) => return *bad_request("a load cannot be part of a transaction, because loads commit separately"),
+        Ok(_) => {
+            return *bad_request(
+                "a load cannot be part of a transaction; commit or roll back the open transaction before calling /db/load",
+            );
+        }
         Err(response) => return *response,
     };
     let mut chunks = ChunkReader::new(request.body.take());
@@ -245,7 +249,8 @@ async fn load_from_body(
     if form == LoadFormat::File {
         check_no_application_files(request).await?;
     } else if !pragmas.is_empty() {
-        // Add the session's settings to the first line, so that the line numbers in error messages stay the same.
+        // Prepend the session's PRAGMA statements to the first line of the dump, without a line break, so that line
+        // numbers in error messages still match the client's file.
         first = [pragmas.as_bytes(), &first].concat().into();
     }
     match append_chunks(request, &mut load, first, chunks, form).await {

@@ -34,7 +34,7 @@ pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 pub struct ChangeView {
     /// Selects the visible tables.
     pub tables: TableFilter,
-    /// Whether `tables` can exclude a table.
+    /// Whether the `tables` predicate may reject some tables. False if the client sees all tables.
     pub is_filtered: bool,
     /// Whether the change feed includes schema changes.
     pub includes_schema: bool,
@@ -52,7 +52,7 @@ pub struct FeedMessage {
     pub resumes_after: Option<u64>,
 }
 
-/// Converts change groups into the messages of one client's change feed.
+/// Converts captured changes ([`ChangeGroup`]s) into the messages of one client's change feed.
 pub struct FeedEncoder {
     /// The changes that the client sees.
     pub view: Arc<ChangeView>,
@@ -68,7 +68,8 @@ pub struct PartCounter {
 }
 
 impl PartCounter {
-    /// Checks whether `group` completes an entry whose earlier parts the client has already received.
+    /// Checks whether `group` is the last group of changes in a log entry for which the client has already received
+    /// messages.
     fn is_completed_by(self, group: &ChangeGroup) -> bool {
         self.count > 0 && !group.has_more
     }
@@ -252,8 +253,9 @@ impl FeedEncoder {
                 }
                 (ChangeKind::Schema, _) => {}
                 _ if !(self.view.tables)(table_name(group, change)) => {}
-                // The client cannot derive the table's new content, because it did not receive the schema change, or
-                // the rows that the table had under its previous name.
+                // Send a reset message, which makes the client reload its copy, if the client cannot derive the table's
+                // new content. This happens if the client does not receive schema changes, or if its table filter may
+                // have hidden the rows of a renamed table under the previous name.
                 (ChangeKind::Redefined, _) if !self.view.includes_schema => contents.push(MessageContent::Reset),
                 (ChangeKind::Renamed, _) if self.view.is_filtered => contents.push(MessageContent::Reset),
                 (ChangeKind::Redefined | ChangeKind::Renamed, _) => {}

@@ -26,11 +26,12 @@ pub(super) enum ValueFormat {
     ByteArray,
 }
 
-/// The values that are missing from a row's skeleton.
+/// The large values of a row that were left out of its skeleton (the row's JSON with empty placeholders) and have yet
+/// to be rendered.
 #[derive(Debug)]
 pub(super) struct LargeRow {
     values: VecDeque<DeferredValue>,
-    /// The length of the part of the skeleton that has been rendered.
+    /// The number of bytes of the row's skeleton that have already been rendered.
     skeleton_position: usize,
     _memory: Reservation,
 }
@@ -41,12 +42,13 @@ struct DeferredValue {
     /// The bytes that have not been rendered yet.
     rest: Bytes,
     format: ValueFormat,
-    /// What precedes each item of a [`ValueFormat::ByteArray`].
+    /// The separator, such as a comma, that is written before each remaining item of a [`ValueFormat::ByteArray`].
     separator: Vec<u8>,
 }
 
 impl LargeRow {
-    /// Creates a row whose values are covered by `memory`.
+    /// Creates a row without deferred values. `memory` is the reservation for the copies of its values, and is released
+    /// when the row is dropped.
     pub(super) fn new(memory: Reservation) -> Self {
         Self {
             values: VecDeque::new(),
@@ -55,7 +57,8 @@ impl LargeRow {
         }
     }
 
-    /// Writes the skeleton of a value to `json`, and keeps the rest of the value for [`Self::render_chunk`].
+    /// Writes a placeholder for a value to `json`, e.g. `""` for a string, and keeps a copy of the unwritten bytes for
+    /// [`Self::render_chunk`].
     pub(super) fn defer(&mut self, json: &mut JsonWriter, bytes: &[u8], format: ValueFormat) {
         let (skeleton_position, rest, separator) = match (format, bytes) {
             (ValueFormat::ByteArray, []) => return json.raw(b"[]"),

@@ -553,7 +553,7 @@ impl<'a> Scanner<'a> {
         Ok(unit)
     }
 
-    /// Reads one or more digits.
+    /// Skips one or more digits. Fails if there is no digit.
     fn skip_digits(&mut self) -> Result<(), ParseError> {
         let rest = &self.text.as_bytes()[self.at..];
         let count = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();

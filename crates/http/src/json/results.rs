@@ -58,7 +58,8 @@ pub struct ResponseStyle {
     pub raft_index: bool,
     /// Return dates as stored, instead of converting them to rqlite's format.
     pub stored_dates: bool,
-    /// Encode every value according to its storage class alone, so that the client can reproduce it exactly.
+    /// Encode every value according to its SQLite storage class (e.g. INTEGER or BLOB) and ignore its column's declared
+    /// type, so that the client can reproduce the value exactly.
     pub stored_values: bool,
 }
 
@@ -101,7 +102,8 @@ pub struct ResultsWriter {
     unencodable: Option<EncodeError>,
     /// The warnings that have not been written yet; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
-    /// The values that are missing from the last row in `json`.
+    /// The large text and BLOB values of the last row in `json`. That row contains only placeholders for them, and they
+    /// are encoded one chunk at a time as the output is sent.
     large_row: Option<LargeRow>,
 }
 
@@ -609,7 +611,7 @@ impl ResultEncoder for JsonRowEncoder {
 /// The reason why a value cannot be encoded.
 #[derive(Debug)]
 enum CellError {
-    /// Only the statement that returned the value fails, with this message.
+    /// The statement that returned the value fails with this message. Other statements are not affected.
     Statement(String),
     /// A number is not finite, which fails the whole response. The string is `+Inf`, `-Inf` or `NaN`, for the error
     /// message.

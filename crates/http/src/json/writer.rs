@@ -177,7 +177,7 @@ impl JsonWriter {
         self.after_key = false;
     }
 
-    /// Calls `write`, and discards what it wrote if that does not fit in memory.
+    /// Calls `write`. If its output does not fit in the memory budget, discards that output and returns an error.
     pub fn try_write<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> Result<T, Exhausted> {
         let mark = self.mark();
         self.out.begin_attempt();
@@ -188,7 +188,8 @@ impl JsonWriter {
             .inspect_err(|_| self.rewind(mark))
     }
 
-    /// Returns what precedes each further item of the current array.
+    /// Returns the bytes that separate two items of the current array: a comma, followed in indented output by a line
+    /// break and the indentation.
     pub(super) fn item_separator(&self) -> Vec<u8> {
         match self.pretty {
             true => format!(",\n{}", "    ".repeat(self.depth)).into_bytes(),
@@ -284,7 +285,8 @@ pub fn push_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
 
 pub(super) fn push_unquoted_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
     let begin = out.len();
-    // There is room for padded base64, so encoding fails only if the buffer's attempt has failed.
+    // The slice is large enough for padded base64. Encoding therefore fails only if the buffer ran out of memory after
+    // `OutputBuffer::begin_attempt`, in which case the output is discarded anyway.
     let written = engine.encode_slice(bytes, out.extend_with(bytes.len().div_ceil(3) * 4, 0));
     out.truncate(begin + written.unwrap_or(0));
 }
@@ -494,7 +496,8 @@ fn format_rfc3339(time: NaiveDateTime, zone: &str) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")
 }
 
-/// The unparsed remainder of a timestamp. chrono's parser accepts different text than Go's, e.g. one-digit months.
+/// A parser for timestamps, which contains the text that has not been read yet. The `chrono` crate's parser is not used
+/// because it does not accept the same formats as Go's parser, e.g. for one-digit months.
 struct TimeParser<'a>(&'a [u8]);
 
 impl<'a> TimeParser<'a> {

@@ -145,7 +145,11 @@ impl PlainStatement {
                     .map(|(name, value)| Ok((name, parse_plain_value(&value)?)));
                 arguments.named = named.collect::<Result<_, _>>()?;
             }
-            Some(_) => return Err(HranaProtocolError("params must be an array or an object".to_owned())),
+            Some(_) => {
+                return Err(HranaProtocolError(
+                    "the params field must be an array or an object".to_owned(),
+                ));
+            }
         }
         let text = SqlSource::Inline(text);
         Ok(HranaStatement { text, arguments })

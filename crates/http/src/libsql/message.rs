@@ -147,7 +147,7 @@ pub enum SqlSource {
 }
 
 impl SqlSource {
-    /// Returns the SQL, or an empty string for an ID.
+    /// Returns the SQL text, or an empty string if this is the ID of stored SQL.
     pub fn inline_text(&self) -> &str {
         match self {
             Self::Inline(text) => text,
@@ -347,7 +347,7 @@ impl RequestJson<'_> {
             sql_id,
             stream_id: _,
         } = self;
-        let missing = |field: &str| HranaProtocolError(format!("request of type {kind} requires {field}"));
+        let missing = |field: &str| HranaProtocolError(format!("request of type {kind} requires the field {field}"));
         Ok(match kind.as_str() {
             "execute" => StreamRequest::Execute(stmt.ok_or_else(|| missing("stmt"))?.parse()?),
             "batch" => StreamRequest::Batch(batch.ok_or_else(|| missing("batch"))?.parse()?),
@@ -369,8 +369,12 @@ fn parse_sql_source(sql: Option<String>, sql_id: Option<i32>) -> Result<SqlSourc
     match (sql, sql_id) {
         (Some(sql), None) => Ok(SqlSource::Inline(sql)),
         (None, Some(id)) => Ok(SqlSource::Stored(id)),
-        (Some(_), Some(_)) => Err(HranaProtocolError("sql and sql_id are mutually exclusive".to_owned())),
-        (None, None) => Err(HranaProtocolError("either sql or sql_id is required".to_owned())),
+        (Some(_), Some(_)) => Err(HranaProtocolError(
+            "the fields sql and sql_id are mutually exclusive".to_owned(),
+        )),
+        (None, None) => Err(HranaProtocolError(
+            "either the sql field or the sql_id field is required".to_owned(),
+        )),
     }
 }
 
@@ -394,7 +398,10 @@ impl ConditionJson {
     /// Parses the condition of the step at index `step_index`.
     fn parse(self, step_index: usize, depth: usize) -> Result<StepCondition, HranaProtocolError> {
         if depth > CONDITION_DEPTH_MAX {
-            return Err(HranaProtocolError("step conditions are nested too deeply".to_owned()));
+            return Err(HranaProtocolError(
+                "batch step conditions are nested too deeply; use fewer levels of \"and\", \"or\" and \"not\""
+                    .to_owned(),
+            ));
         }
         let step = || match self.step {
             Some(step) if step < step_index => Ok(step),
@@ -402,7 +409,7 @@ impl ConditionJson {
                 "condition of step {step_index} refers to step {step}, which is not an earlier step"
             ))),
             None => Err(HranaProtocolError(format!(
-                "condition of step {step_index} does not specify a step"
+                "condition of step {step_index} does not specify which earlier step to check; set its step field"
             ))),
         };
         let parse_all = |conditions: Option<Vec<Self>>| {

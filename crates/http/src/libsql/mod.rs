@@ -185,7 +185,8 @@ async fn stream_cursor_response(
         first = chunks.recv() => first,
     };
     tokio::spawn(async move {
-        // It is too late to change the status. Each failed step has its error in the body.
+        // The response has already started with status 200, so an error from `work` cannot change the status. The body
+        // reports the error of each failed step.
         let (_, mut rest) = work.await;
         // Sending fails only if the client has disconnected, so the error can be ignored.
         sender.send(Ok(rest.take())).await.ok();

@@ -80,7 +80,8 @@ pub struct ResultWriter {
     format: ResultFormat,
     /// The outcome of each statement so far; `None` for a skipped statement.
     pub outcomes: Vec<Option<Result<(), HranaError>>>,
-    /// The ascending indexes of the statements that report an error only because their stored result is gone.
+    /// The indexes, in ascending order, of statements that were applied but are reported as errors because their
+    /// results were not kept, e.g. when a request is resent with the same idempotency key.
     results_not_kept: Vec<usize>,
     /// The offset in `json` of the result that is being written.
     current_start: Option<usize>,
@@ -88,7 +89,7 @@ pub struct ResultWriter {
     rows: usize,
     /// The channel to which full chunks of `json` are sent, or `None` if the response is not streamed.
     chunks: Option<mpsc::Sender<CursorChunk>>,
-    /// Covers the error messages in `outcomes`.
+    /// The memory reserved for the error messages in `outcomes`.
     errors_memory: Reservation,
 }
 
@@ -116,7 +117,7 @@ impl HranaError {
         }
     }
 
-    /// Creates the error for a request that only prepares a statement.
+    /// Creates the error for a failed request that prepares a statement without executing it, such as `describe`.
     pub fn from_failed_prepare(error: Error) -> Self {
         if error.sqlite_code == 0 {
             return error.into();
@@ -336,7 +337,8 @@ impl ResultWriter {
         self.try_write(|results| results.push_row(cells))
     }
 
-    /// If `reserved` is an error, records it as the current statement's error and stops the read.
+    /// If `reserved` is an error, meaning that the output exceeded the memory budget or the size limit, records it as
+    /// the current statement's error and stops the read.
     fn stop_if_out_of_memory(&mut self, reserved: Result<(), String>) -> ControlFlow<()> {
         let Err(message) = reserved else {
             return ControlFlow::Continue(());
@@ -526,14 +528,15 @@ fn add_read_chunk(chunk: &[u8], results: &mut ResultWriter) -> Result<bool, Erro
     }
 }
 
-/// Adds the results of a request whose statements have the given `kinds`.
+/// Adds the statement results in `reply` to `results`. `kinds` contains the kind of each statement in the request.
 pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
     if let Some(failure) = &reply.error {
         return add_request_failure(failure, kinds, results);
     }
     let end = results.outcomes.len() + kinds.len();
     let is_applied = reply.outcomes.iter().all(|result| result.error().is_none());
-    // A result that cannot be encoded does not undo its statement, and the error must not suggest otherwise.
+    // A statement is not rolled back just because its result cannot be encoded, so the error message must make clear
+    // that the statement was executed.
     let effect = match (kinds, is_applied) {
         ([_, _, ..], true) => "the transaction was committed, but the rows of this statement could not be returned",
         _ => "the statement was executed, but its rows could not be returned",
@@ -584,7 +587,8 @@ fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCo
     }
 }
 
-/// Adds the results of a request that reached the log, but whose reply has no results.
+/// Adds an outcome for each statement of a request that was appended to the Raft log, but whose reply contains only
+/// `failure` instead of statement results.
 fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
     let kind = match failure.code.as_str() {
         REPLY_NOT_KEPT => {
@@ -607,7 +611,8 @@ fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], result
     add_request_error(error, kinds, results)
 }
 
-/// Adds the results of a request that failed as a whole.
+/// Records `error` for a request that failed as a whole. If the request may have been applied, every statement receives
+/// the error. Otherwise the first statement receives it, and the others are reported as skipped.
 pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
     if error.outcome() == WriteOutcome::Unknown {
         // No statement may be reported as skipped, because all of them may have run.
@@ -623,7 +628,8 @@ pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut Re
 
 /// Evaluates a step's condition against the outcomes of the preceding steps.
 pub fn evaluate_condition(condition: &StepCondition, results: &ResultWriter, is_autocommit: bool) -> bool {
-    // A resent batch must take the same branch as the attempt that applied the step.
+    // A step whose result was not kept is reported as an error, but it was applied. Count it as successful, so that a
+    // resent batch runs the same steps as the original attempt.
     let has_succeeded = |step: &usize| results.is_ok(*step) || results.results_not_kept.binary_search(step).is_ok();
     match condition {
         StepCondition::Ok(step) => has_succeeded(step),

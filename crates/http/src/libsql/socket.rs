@@ -138,7 +138,8 @@ struct SocketMeter {
 struct MeteredSocket<S> {
     socket: S,
     meter: Arc<SocketMeter>,
-    /// Covers the largest message so far, because `tungstenite` never shrinks its read buffer.
+    /// The memory reserved for the read buffer. It is sized for the largest message so far, because the `tungstenite`
+    /// WebSocket library never shrinks that buffer.
     memory: Reservation,
 }
 
@@ -219,7 +220,8 @@ async fn serve_websocket(
     }
 }
 
-/// Sends responses until all streams have ended, the client disconnects, or it accepts no frame for `stall_timeout`.
+/// Sends responses until all streams have ended, the client disconnects, or sending a frame takes longer than
+/// `stall_timeout`.
 async fn write_responses(
     mut writer: impl Sink<Message> + Unpin,
     mut responses: mpsc::Receiver<Message>,
@@ -299,7 +301,8 @@ impl Connection {
                 Ok(Some(Ok(message))) => message,
                 Ok(Some(Err(_)) | None) => return,
                 Err(_) if is_ping_pending || !is_logged_in => return,
-                // Only closing the socket frees its read buffer. Without streams, a client loses nothing by reconnecting.
+                // The connection is idle and its read buffer has grown large. Close the socket, which is the only way
+                // to free the buffer. The client has no open streams, so it can reconnect.
                 Err(_) if has_large_buffer && self.streams.is_empty() => return,
                 Err(_) => {
                     is_ping_pending = true;
@@ -321,7 +324,9 @@ impl Connection {
             has_large_buffer |= text.len() > QUEUED_BYTES_MAX as usize;
             let overhead = estimate_parsing_overhead(text.as_bytes());
             if overhead > Share::Requests.reservation_max() {
-                tracing::debug!("closing WebSocket because a message has too many items to parse");
+                tracing::debug!(
+                    "closing WebSocket because parsing a message would exceed the memory limit for requests"
+                );
                 return;
             }
             let response = match SocketMessage::parse(text) {
@@ -432,7 +437,8 @@ impl Connection {
             .expand(queued.request.sql_sources(), &mut queued.memory)?;
         let bytes = bytes + queued.memory.bytes();
         match bytes <= LOGIN_BYTES_MAX {
-            // Rejecting a small request, such as COMMIT or `close_stream`, would free less memory than running it.
+            // Accept a small request even if the memory budget is exhausted. It may be a COMMIT or `close_stream`,
+            // which frees more memory than it uses.
             true => queued.memory.resize(bytes),
             false => queued.memory.try_resize(bytes)?,
         }

@@ -67,7 +67,8 @@ impl ClassifiedStatement {
         if statements.next().is_some() {
             return Err(HranaError::new(
                 "SQL_MANY_STATEMENTS",
-                "SQL text contains several statements; send them separately, or in a request of type \"sequence\"",
+                "SQL text contains several statements; send them separately, or in a Hrana request of type \
+                 \"sequence\"",
             ));
         }
         let mut classified = Self::new(only);
@@ -109,7 +110,7 @@ fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter
         if name.is_empty() {
             let number = position + 1;
             return Err(invalid(format!(
-                "parameter {number} has no name; send positional arguments"
+                "parameter {number} has no name, so named arguments cannot be used; send positional arguments"
             )));
         }
         match exact.get(name).or_else(|| bare.get(bare_name(name))) {

@@ -1,7 +1,8 @@
 //! SQL that a client stores with `store_sql`, and later refers to by ID.
 //!
-//! A small request can refer to a large text many times. For example, a batch of 200 KB with 8,000 steps that all refer
-//! to a text of 200 KB stands for 1.6 GB of SQL. A request may therefore refer to only as much SQL as it could contain.
+//! A small request can refer to a large SQL string many times. For example, a batch of 200 KB with 8,000 steps that all
+//! refer to a string of 200 KB expands to 1.6 GB of SQL. The expanded SQL of a request is therefore subject to the same
+//! size limit as a request body.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use memory::Reservation;
 use crate::libsql::message::{MESSAGE_BYTES_MAX, SqlSource};
 use crate::libsql::results::HranaError;
 
-/// Maximum total size of the stored SQL of a stream or WebSocket. A stream sends it in the baton with every request.
+/// Maximum total size of the stored SQL of a stream or WebSocket. Over HTTP, the stored SQL is part of the baton, which
+/// the client sends with every request.
 const STORED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The stored SQL of a stream or WebSocket.
@@ -32,12 +34,12 @@ fn entry_bytes(text: &str) -> usize {
 }
 
 impl StoredSql {
-    /// Returns the texts by ID.
+    /// Returns the stored SQL strings, keyed by ID.
     pub fn by_id(&self) -> &BTreeMap<i32, String> {
         &self.by_id
     }
 
-    /// Returns the memory that the texts use, in bytes.
+    /// Returns the memory that the stored SQL uses, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

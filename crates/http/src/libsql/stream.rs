@@ -3,8 +3,9 @@
 //! The server keeps no state for a stream. The state is encoded in the baton, which the client receives with each
 //! response and sends with its next request. The baton contains the session's state and the stream's stored SQL.
 //!
-//! A batch is run one step at a time, except that a block from BEGIN to COMMIT is sent as one atomic request. That is
-//! the form of `client.batch()`, and it costs one log entry and no interactive transaction.
+//! A batch is run one step at a time, except that a block from BEGIN to COMMIT is sent as one atomic request. libSQL
+//! clients send such a block for `client.batch()`. As an atomic request, it needs only one log entry and no interactive
+//! transaction.
 
 use std::collections::BTreeMap;
 
@@ -33,13 +34,14 @@ use crate::libsql::stored_sql::StoredSql;
 pub struct HranaStream<'r> {
     session: Session<'r>,
     stored_sql: StoredSql,
-    /// Covers the copies of stored SQL that the statements of this HTTP request refer to.
+    /// The memory reserved for the copies of stored SQL that the statements of this HTTP request refer to.
     expanded_sql_memory: Reservation,
     /// Set when a request is rejected for lack of memory. All later requests are rejected too: the first one may have
     /// been a BEGIN, and the statements that follow a BEGIN must not run outside their transaction.
     rejection: Option<HranaError>,
     is_closed: bool,
-    /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
+    /// The number of the current request within the pipeline, shifted into the upper 32 bits. Adding the index of a
+    /// batch step gives the step's position, which identifies it if the HTTP request is resent.
     request_position: u64,
 }
 
@@ -273,7 +275,8 @@ impl<'r> HranaStream<'r> {
             self.run_one(ClassifiedStatement::new("COMMIT")).await?;
         }
         if !self.is_autocommit() {
-            let message = "BEGIN without COMMIT: the transaction was rolled back; send both in the same request";
+            let message =
+                "BEGIN without COMMIT: the transaction was rolled back; send the whole transaction in one request";
             return Err(HranaError::new("SQLITE_UNKNOWN", message));
         }
         results.into_json()
@@ -310,7 +313,8 @@ impl<'r> HranaStream<'r> {
         block.pop();
         let body = 1..block.len() - 1;
         let outcome = if block[body.clone()].iter().all(ClassifiedStatement::is_query) {
-            // Readers do not accept BEGIN, but run all queries of a request on one snapshot.
+            // Read-only connections do not accept BEGIN or COMMIT, so report an empty result instead of running them.
+            // The block is still isolated, because all queries of a request run on one snapshot.
             results.push_empty_result();
             let outcome = self.run_group(block.drain(body).collect(), results).await;
             match outcome {
@@ -319,7 +323,8 @@ impl<'r> HranaStream<'r> {
             }
             outcome
         } else {
-            // The mode is irrelevant for a single log entry, and SQLite does not know all of Quorlite's modes.
+            // Use a plain BEGIN. The transaction mode has no effect when the whole block is one log entry, and SQLite
+            // does not support every mode that Quorlite accepts, e.g. READONLY.
             block[0] = ClassifiedStatement::new("BEGIN");
             self.run_group(block, results).await
         };
@@ -391,13 +396,14 @@ impl<'r> HranaStream<'r> {
     }
 }
 
-/// Returns the SQL text of `source`. An ID that was not expanded is unknown.
+/// Returns the SQL text of `source`. Fails if `source` is still an ID, because [`StoredSql::expand`] has already
+/// replaced every ID that has stored SQL.
 fn into_text(source: SqlSource) -> Result<String, HranaError> {
     match source {
         SqlSource::Inline(sql) => Ok(sql),
         SqlSource::Stored(id) => Err(HranaError::new(
             "SQL_NOT_STORED",
-            format!("no SQL is stored with ID {id} on this stream"),
+            format!("no SQL is stored with ID {id} on this stream; send a store_sql request first"),
         )),
     }
 }
@@ -410,8 +416,8 @@ fn validate_statement(statement: message::HranaStatement) -> Result<ClassifiedSt
     })
 }
 
-/// Returns the size to pass to [`run_cpu_bound`] for tokenizing `steps`. A step has a fixed cost, because a parameter
-/// such as `?32766` is expensive although it is short.
+/// Estimates the cost of tokenizing `steps`, as a size in bytes to pass to [`run_cpu_bound`]. Each step counts as its
+/// SQL length plus a fixed amount, because even short SQL can be expensive: `?32766` declares 32,766 parameters.
 fn batch_cost(steps: &[BatchStep]) -> u64 {
     let step_cost = |step: &BatchStep| 128 + step.statement.text.inline_text().len() as u64;
     steps.iter().map(step_cost).sum()
@@ -450,7 +456,8 @@ fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<us
             StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) => {
                 return None;
             }
-            // Only a read-only transaction makes SQLite reject a write.
+            // In a read-only transaction, this statement must fail if it writes. An atomic request would allow the
+            // write, so the steps must run one at a time.
             _ if *mode == BeginMode::ReadOnly => return None,
             _ => offset += 1,
         }

@@ -720,7 +720,7 @@ async fn execute_on_one_stream(server: &TestServer, statements: &[&str]) -> Vec<
 async fn committed_batch_is_not_reported_as_rolled_back_if_a_result_is_too_large() {
     let server = TestServer::start_leader().await;
     execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
-    // The rows are 13 MB, and 78 MB as JSON.
+    // The result contains 13 MB of control characters, which JSON escaping expands to 78 MB.
     let large =
         "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 130) SELECT printf('%.100000c', char(1)) FROM c";
     let batch = make_transaction_batch(
@@ -920,7 +920,7 @@ async fn case_sensitive_like_applies_to_the_queries_of_its_stream_only() {
     let query = "SELECT 'a' LIKE 'A'";
     let results = execute_on_one_stream(&server, &["PRAGMA case_sensitive_like=ON", query]).await;
     assert_eq!(results[1]["rows"][0][0]["value"], "0");
-    // A connection that has run the PRAGMA cannot parse this index.
+    // A SQLite connection that has run `PRAGMA case_sensitive_like` cannot parse this index definition.
     let index = "CREATE INDEX i ON t(a) WHERE a LIKE 'x%'";
     let results = execute_on_one_stream(&server, &["CREATE TABLE t(a)", index, "SELECT * FROM t", query]).await;
     assert_eq!(results[2]["rows"], json!([]), "{results:?}");

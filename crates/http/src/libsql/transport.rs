@@ -15,7 +15,8 @@ use crate::response::{ApiResponse, Payload};
 /// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
 pub(super) const JSON_CONTENT_TYPE: &str = "application/json";
 
-/// Reads the body of a request, and starts an attempt of the request if it has an idempotency key.
+/// Reads the body of a request. If the request has an idempotency key, also returns a [`KeyedRequest`] that tracks the
+/// progress of this attempt.
 pub(super) async fn read_keyed_body(
     request: &mut ApiRequest,
 ) -> Result<(Bytes, Option<Box<KeyedRequest>>), Box<ApiResponse>> {
@@ -44,11 +45,13 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
     )
 }
 
-/// Returns the response for a request with an idempotency key that stopped before its end. Statuses 502 to 504 mean
-/// that resending the request continues it, and 503 also means that this attempt had no effect.
+/// Returns the error response for a request with an idempotency key that failed before all of its statements had run.
+/// After status 502, 503 or 504, the client can resend the request to continue it. Status 503 also means that this
+/// attempt had no effect.
 pub(super) fn stopped_response(error: Error) -> ApiResponse {
     match error.outcome() {
-        // No statement was in progress, so unlike 502, this status does not suggest that the request crashed a node.
+        // The cluster became unavailable between two statements. Use 504, because 502 would suggest that a statement
+        // was in progress and may have crashed a node.
         WriteOutcome::Rejected if error.kind() == FailureKind::Failed => {
             let error = HranaError::new("TRANSACTION_UNKNOWN", error.message);
             error_response(StatusCode::GATEWAY_TIMEOUT, &error)

@@ -206,7 +206,9 @@ fn error_identifies_unknown_magic_number_version_or_frame_kind() {
     FrameBody::Vote(b"v").encode(&mut frame, head.seed(), u32::try_from(offset).expect("small"), 0);
     frame[8] = 77;
     let checksum = {
-        // The seed is private to the codec, so derive its effect on the CRC from a frame that the codec wrote.
+        // The checksum seed is private to the codec, so the test cannot compute the checksum directly. Instead, XOR the
+        // checksum of a valid frame with that frame's unseeded CRC to find what the seed contributes, and apply the
+        // result to the modified frame.
         let mut same = frame.clone();
         same[8] = 3;
         let unseeded = crc32c::crc32c(&same[4..FRAME_HEADER_BYTES + 1]);
@@ -320,8 +322,8 @@ fn assert_torn_batch_stays_discarded(disk: MemDisk, torn: TornBatch) {
         .expect("appended");
     rig.flush_all();
     drop(rig);
-    // Simulate a power failure that loses all unsynced data. At this point, only a failed fsync can have left such
-    // data.
+    // Simulate a power failure that loses all unsynced data. Recovery has already run, so unsynced data can exist only
+    // if an earlier fsync failed.
     disk.crash(&mut |_| 0);
     let rig = TestLog::open(disk).expect("opens");
     let last = rig.log.status().last;

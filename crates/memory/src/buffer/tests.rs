@@ -1,4 +1,4 @@
-//! Tests [`OutputBuffer`] against a private pool.
+//! Tests [`OutputBuffer`] with a separate memory pool instead of the process-wide pool.
 
 use super::OutputBuffer;
 use crate::pool::{MemoryPool, Reservation, Share};
@@ -28,7 +28,8 @@ fn failed_attempt_discards_only_its_own_output_and_releases_its_memory() {
     assert!(second.end_attempt().is_ok());
     let unsent = second.take();
 
-    // Outside an attempt, output is kept although it exceeds the share.
+    // Output that is appended outside `begin_attempt` and `end_attempt` is kept, even though it exceeds the share's
+    // limit.
     assert_eq!(first.extend_with(MB, b'e').len(), MB);
     assert!(first.check_room().is_err());
     drop(unsent);

@@ -1,4 +1,4 @@
-//! Tests reservations against private pools.
+//! Tests memory reservations. Each test uses its own pool instead of the process-wide pool.
 
 use super::{MemoryPool, Reservation, SMALL_BYTES, Share};
 

@@ -68,7 +68,8 @@ impl SendRequest for BenchConnection {
             Ok(Err(TransportError::ConnectionLost(reason))) => Err(BenchFailure::ConnectionLost(reason)),
             Err(_) => Err(BenchFailure::Timeout(self.timeout)),
         };
-        // A 5xx status may mean that this node has no leader.
+        // Switch to the next node after a connection error, a timeout or a 5xx status. A 5xx status may mean that this
+        // node cannot reach the leader.
         if !received.as_ref().is_ok_and(|(status, _)| !status.is_server_error()) {
             self.connection.fail_over();
         }

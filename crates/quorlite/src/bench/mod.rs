@@ -49,7 +49,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 enum Error {
     #[error("could not prepare the benchmark tables at {address}: {failure}")]
     Setup { address: String, failure: BenchFailure },
-    #[error("could not count the acknowledged writes: {0}")]
+    #[error("could not count the acknowledged writes for --verify: {0}")]
     Verify(BenchFailure),
 }
 
@@ -210,7 +210,7 @@ struct RqbenchArguments {
     /// Number of requests.
     #[arg(short = 'n', alias = "n", value_name = "N", default_value = "100")]
     requests: u64,
-    /// Copies of the statement in each request.
+    /// Number of times to repeat the statement in each request.
     #[arg(short, alias = "b", value_name = "N", default_value = "1")]
     batch_size: usize,
     /// Report progress every N requests; 0 disables progress reports.
@@ -225,7 +225,7 @@ struct RqbenchArguments {
     /// Transport to use; only http is supported.
     #[arg(short, alias = "t", default_value = "http")]
     transport: String,
-    /// Endpoint to use.
+    /// HTTP API endpoint to send the requests to.
     #[arg(short, alias = "p", default_value = "/db/execute")]
     path: String,
     /// Statement to execute once before the run.

@@ -199,7 +199,7 @@ impl Report<'_> {
             String::new()
         };
         let pace = match options.rate {
-            Some(rate) => format!("open loop at {rate} per s"),
+            Some(rate) => format!("open loop at {rate} requests per s"),
             None => "closed loop".to_owned(),
         };
         let seconds = self.recorder.elapsed().as_secs_f64();
@@ -308,7 +308,7 @@ pub struct Recorder {
     pub windows: Vec<TimelineWindow>,
     /// The longest gap between two consecutive acknowledged writes, including writes during the warmup.
     pub gap: Option<WriteGap>,
-    /// Number of open-loop requests that were never sent because the server fell too far behind.
+    /// Number of requests that `--rate` scheduled but that were never sent, because the server fell too far behind.
     pub unsent: u64,
     measurement_start: Duration,
     /// `None` if the run ends after a number of requests rather than at a fixed time.
@@ -422,8 +422,8 @@ impl Recorder {
 /// A successful request.
 #[derive(Debug, Clone, Copy)]
 pub struct CompletedRequest {
-    /// Time from the start of the run until the request was sent. In an open loop, this is the request's scheduled
-    /// time, even if the request was sent later.
+    /// Time from the start of the run until the request was sent. With `--rate` (an open loop), this is the request's
+    /// scheduled time, even if the request was sent later.
     pub sent: Duration,
     /// Time from the start of the run until the whole response had been received.
     pub completed: Duration,

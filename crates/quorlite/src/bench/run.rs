@@ -40,8 +40,8 @@ mod tests {
 /// How long a client waits after a failed request. The delay is long enough to leave CPU time for a leader election,
 /// and short enough to detect the end of an outage within a few milliseconds.
 const FAILURE_BACKOFF: Duration = Duration::from_millis(5);
-/// How long an open loop may continue past the end of its schedule. Requests that have not been sent by then are
-/// dropped and reported as unsent.
+/// How long an open loop (a run with `--rate`) may continue past the end of its schedule. Requests that have not been
+/// sent by then are dropped and reported as unsent.
 const SCHEDULE_OVERRUN_MAX: Duration = Duration::from_secs(10);
 
 /// Determines when requests are sent and when the run ends.
@@ -76,8 +76,8 @@ impl LoadPlan {
             RunLength::Time(duration) => slots_in(self.warmup + duration),
             RunLength::Requests(count) => slots_in(self.warmup) + count,
         };
-        // Schedule at least one slot. An open loop ends when a client takes the last slot, so with zero slots the
-        // clients would wait forever.
+        // Schedule at least one slot (request). An open loop ends when a client takes the last slot, so with zero slots
+        // the clients would wait forever.
         Some(Schedule {
             requests_per_s,
             slots: slots.max(1),
@@ -259,8 +259,8 @@ impl RunState {
     }
 }
 
-/// How early a slot may be released, as a fraction of the interval between slots. `scheduled_at` rounds to nanoseconds,
-/// so without this tolerance a slot might not count as due at its own scheduled time.
+/// How early a slot (a scheduled request) may be released, as a fraction of the interval between slots. `scheduled_at`
+/// rounds to nanoseconds, so without this tolerance a slot might not count as due at its own scheduled time.
 const ROUNDING_TOLERANCE: f64 = 1e-4;
 
 /// The schedule of an open loop, which sends requests at a fixed rate regardless of server latency. Each request has
@@ -272,7 +272,7 @@ const ROUNDING_TOLERANCE: f64 = 1e-4;
 pub struct Schedule {
     /// Requests per second. Must be positive.
     pub requests_per_s: f64,
-    /// Total number of slots.
+    /// Total number of requests to schedule.
     pub slots: u64,
 }
 

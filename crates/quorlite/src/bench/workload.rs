@@ -356,7 +356,7 @@ async fn query_count(connection: &mut impl SendRequest, sql: &str) -> Result<u64
     match parse_counts(response.status, response.body)?.as_slice() {
         [count] => Ok(*count),
         other => Err(BenchFailure::Incorrect(format!(
-            "expected 1 result, got {}",
+            "expected 1 result from the row count query, got {}",
             other.len()
         ))),
     }
@@ -582,7 +582,9 @@ fn validate_table_scan(body: &[u8], rows: u64) -> Result<(), BenchFailure> {
                 values: Some(ScannedRows(found)),
                 ..
             },
-        ] => Err(BenchFailure::Incorrect(format!("got {found} rows, expected {rows}"))),
+        ] => Err(BenchFailure::Incorrect(format!(
+            "table scan returned {found} rows, expected {rows}"
+        ))),
         _ => Err(BenchFailure::Incorrect("table scan returned no rows".to_owned())),
     }
 }

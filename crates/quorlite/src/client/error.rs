@@ -57,7 +57,7 @@ pub enum ClientError {
     )]
     Plaintext(String),
     /// The redirect limit was exceeded.
-    #[error("too many redirects")]
+    #[error("too many redirects; check the HTTP addresses that the nodes advertise")]
     TooManyRedirects,
     /// A local file could not be read or written.
     #[error("{}: {source}", path.display())]

@@ -358,7 +358,7 @@ impl<'c> StreamedResponse<'c> {
         self.response.headers().get(name)?.to_str().ok()
     }
 
-    /// Returns the headers for the session's next request, or `None` if the request did not reach a session.
+    /// Returns the headers for the session's next request, or `None` if the response contains no session state.
     pub fn session_headers(&self) -> Option<SessionHeaders> {
         Some(SessionHeaders {
             state: Some(self.header(SESSION_HEADER)?.to_owned()),

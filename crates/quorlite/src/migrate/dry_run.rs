@@ -1,7 +1,9 @@
 //! `quorlite migrate --dry-run`, which executes all pending migrations in one `dry_run` request.
 //!
-//! Queries at the start and the end of the request capture the schema and the row counts, so both come from the same
-//! snapshot. A table to count may not exist at that point, so the request is not atomic and continues after an error.
+//! Queries at the start and the end of the request capture the schema and the row counts, so the states before and
+//! after the migrations are based on the same snapshot. A row count query fails if its table does not exist at that
+//! point, e.g. because a migration drops the table. The request is therefore not atomic, which lets it continue after
+//! such an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +30,8 @@ pub struct Changes {
     warnings: Vec<String>,
 }
 
-/// A property of a schema object. `None` means that the object does not exist.
+/// The definition or the row count of a schema object, before and after the migrations. `None` means that the object
+/// does not exist at that point.
 #[derive(Serialize)]
 struct Change<T> {
     name: String,
@@ -36,11 +39,11 @@ struct Change<T> {
     after: Option<T>,
 }
 
-/// The positions in a request of the queries that capture a [`DatabaseState`].
+/// Identifies the queries that capture a [`DatabaseState`], by their indexes in the request's list of statements.
 struct Probe {
     definitions: usize,
     columns: usize,
-    /// The row count queries, by table name in lower case.
+    /// The index of each table's row count query, keyed by the table name in lower case.
     counts: BTreeMap<String, usize>,
 }
 
@@ -51,7 +54,8 @@ struct DatabaseState {
     rows: BTreeMap<String, u64>,
 }
 
-/// The new names that ALTER TABLE statements assign, by old name in lower case. The key of a column is `table.column`.
+/// Maps the old name of each table or column that ALTER TABLE renames to its new name. Names are in lower case, and the
+/// key for a column is `table.column`.
 type Renames = BTreeMap<String, String>;
 
 /// Executes the `pending` migrations in a fork, and returns what they would change. Appends the execution time of each
@@ -66,13 +70,14 @@ pub fn run(
     pending: &[&Migration],
     durations: &mut Vec<f64>,
 ) -> anyhow::Result<Changes> {
-    // Quorlite rejects `dry_run` on a query. A server that ignores the parameter would commit the migrations.
+    // Check that the server supports `dry_run`, because a server that ignores the parameter would commit the
+    // migrations. A server that supports the parameter rejects it on `/db/query` with status 400.
     let status = client
         .send(&OutgoingRequest::get("db/query?dry_run&q=SELECT+1"))?
         .status();
     ensure!(
         status == StatusCode::BAD_REQUEST,
-        "the server does not support dry runs"
+        "the server does not support dry runs; no migration was executed"
     );
     let existing = query(client, SELECT_COLUMNS)?;
     let mut tables: BTreeSet<String> = existing
@@ -151,7 +156,10 @@ impl Probe {
     }
 
     fn read(&self, results: &[StatementResult]) -> anyhow::Result<DatabaseState> {
-        ensure!(self.columns < results.len(), "the server returned too few results");
+        ensure!(
+            self.columns < results.len(),
+            "the server returned fewer results than the dry run has statements"
+        );
         let rows_at = |at: usize| match &results[at].error {
             Some(error) => Err(anyhow::anyhow!("could not inspect the database: {error}")),
             None => Ok(&results[at].values),
@@ -215,7 +223,9 @@ fn first_number(rows: &[Vec<serde_json::Value>]) -> Option<u64> {
     rows.first()?.first()?.as_u64()
 }
 
-/// Finds the object `name` among the `remaining` names, under its own name or the name that `renames` has for `key`.
+/// Returns the name that the table or column `name` has after the migrations, or `None` if it was dropped. `remaining`
+/// lists the names that exist after the migrations. If `name` is not among them, its new name is looked up in `renames`
+/// under `key`.
 fn find_successor<'a>(
     name: &str,
     key: &str,
@@ -226,8 +236,9 @@ fn find_successor<'a>(
     find(name).or_else(|| find(renames.get(&key.to_ascii_lowercase())?))
 }
 
-/// Records the table that `statement` creates, or the table or column that it renames. The names must come from the
-/// text, because the queries that count rows are sent before SQLite has executed the statement.
+/// Adds the name of the table that `statement` creates or renames to `tables`, and records a renamed table or column in
+/// `renames`. The names must be parsed from the SQL text, because the row count queries are built before SQLite
+/// executes the statement.
 fn find_new_names(statement: &str, tables: &mut BTreeSet<String>, renames: &mut Renames) {
     const NOISE: [&str; 8] = ["VIRTUAL", "IF", "NOT", "EXISTS", "main", ".", "COLUMN", "TABLE"];
     if !sql::tokenize(statement).take(3).any(|word| is_one_of(word, &["TABLE"])) {

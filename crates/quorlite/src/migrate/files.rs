@@ -16,7 +16,8 @@ use sql::{Control, Setting, StatementKind};
 
 use crate::results::to_hex;
 
-/// Comments with which goose, dbmate and sql-migrate start the part of a file that reverts the migration.
+/// The comments that mark the start of a down migration (the part of a file that reverts the migration) in the tools
+/// goose, dbmate and sql-migrate.
 const DOWN_MARKERS: [&str; 3] = ["-- +goose down", "-- migrate:down", "-- +migrate down"];
 
 /// A migration file.
@@ -108,7 +109,8 @@ impl Migration {
     ///
     /// # Errors
     ///
-    /// Fails if the file would undo its own changes, or if it contains text that SQLite would silently ignore.
+    /// Fails if the file contains a down migration, a ROLLBACK or a savepoint statement. Also fails if it contains a
+    /// NUL character, because SQLite would silently ignore the text after it.
     pub fn statements(&self) -> anyhow::Result<Vec<(usize, &str)>> {
         let (path, text) = (self.path.display(), self.text.trim_start_matches('\u{feff}'));
         ensure!(

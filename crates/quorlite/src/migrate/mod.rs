@@ -42,7 +42,7 @@ pub struct MigrateArguments {
     /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
-    /// Do not check that a migration adds no foreign key violations.
+    /// Skip the check for foreign key violations that a migration introduces.
     #[arg(long)]
     skip_foreign_key_check: bool,
     /// Time limit for each migration, or for a whole dry run.

@@ -25,9 +25,13 @@ use crate::syntax::quote_literal;
 const CREATE_HISTORY: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
                               checksum TEXT NOT NULL, applied_at TEXT NOT NULL)";
 
-/// `quorlite_violations` has a row for each violation, in which `n` is -1 before the migration and 1 after it.
-/// `quorlite_rowids` has a row for each table with violations, before and after. The table's rowids can be compared if
-/// its `definition` is the same in both rows.
+/// Creates the temporary tables that are used to detect new foreign key violations.
+///
+/// * `quorlite_violations` has one row for each violation. `n` is -1 for a violation that was found before the
+///   migration, and 1 for a violation that was found after it, so a violation that already existed sums to 0.
+/// * `quorlite_rowids` records the `definition` of each table with violations, once before and once after the
+///   migration. If the two definitions are equal, the table's rowids are treated as unchanged, so its violations can be
+///   matched by rowid.
 const CREATE_VIOLATION_TABLES: [&str; 2] = [
     "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, row_id, n NOT NULL)",
     "CREATE TEMP TABLE quorlite_rowids(child COLLATE NOCASE, definition)",
@@ -36,14 +40,19 @@ const RECORD_VIOLATIONS_BEFORE: &str =
     "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], -1 FROM pragma_foreign_key_check";
 const RECORD_VIOLATIONS_AFTER: &str =
     "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], 1 FROM pragma_foreign_key_check";
-/// A rebuild renumbers the rows of a table unless it has an INTEGER PRIMARY KEY, which is the only kind of primary key
-/// without an index. The definition of such a table is irrelevant, and is recorded as an empty string.
+/// Records the definition of each table with violations, to detect whether the migration may have changed its rowids.
+///
+/// Rebuilding a table (copying its rows to a new table) changes the rowids, unless the table has an INTEGER PRIMARY
+/// KEY. The query recognizes such a key as the only kind of primary key that has no index. It records an empty
+/// definition for these tables, so that they always count as unchanged.
 const RECORD_DEFINITIONS: &str = "INSERT INTO temp.quorlite_rowids SELECT t.name, iif(\
     EXISTS(SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk) \
     AND NOT EXISTS(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk'), '', t.sql) \
     FROM main.sqlite_schema t \
     WHERE t.type = 'table' AND t.name COLLATE NOCASE IN (SELECT child FROM temp.quorlite_violations)";
-/// Matches violations by rowid where possible, and otherwise compares their number for each pair of tables.
+/// A subquery that returns the foreign key violations that the migration added. If a table's rowids are unchanged, its
+/// violations before and after the migration are matched by rowid. Otherwise, the subquery compares the number of
+/// violations for each pair of child and parent table.
 const NEW_VIOLATIONS: &str = "(SELECT child, parent, sum(n) AS n FROM temp.quorlite_violations \
     GROUP BY child, parent, iif(child IN \
     (SELECT child FROM temp.quorlite_rowids GROUP BY child HAVING count(DISTINCT definition) = 1), row_id, NULL) \
@@ -77,7 +86,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Appends a statement that is not part of a migration file, and returns its position.
+    /// Appends a statement that is not part of a migration file, and returns its index in the batch.
     pub fn push(&mut self, sql: &str) -> usize {
         self.push_from(Origin::Bookkeeping, &[sql]);
         self.statements.len() - 1
@@ -122,7 +131,8 @@ impl Batch {
                 Origin::FindViolations,
                 &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS, &describe],
             );
-            // A new violation violates the NOT NULL constraint, which rolls back the request.
+            // If there is a new foreign key violation, this statement inserts NULL into a NOT NULL column. The
+            // resulting error rolls back the request.
             let fail = format!("INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM {NEW_VIOLATIONS}");
             self.push_from(Origin::FailOnNewViolations, &[&fail]);
             self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids");
@@ -130,11 +140,13 @@ impl Batch {
         Ok(start..self.statements.len())
     }
 
-    /// Sends the statements to `/db/request` with the additional query `parameters`, and shows progress meanwhile.
+    /// Sends the statements to `/db/request` with the additional query `parameters`, and shows a progress indicator
+    /// while it waits.
     ///
     /// # Errors
     ///
-    /// Fails if the request as a whole fails. The errors of statements are part of the results.
+    /// Fails if the request as a whole fails. The error of an individual statement is returned in that statement's
+    /// result.
     pub fn send(
         &self,
         client: &ApiClient,
@@ -145,7 +157,8 @@ impl Batch {
         let counter = ProgressCounter::new(Some(body.len() as u64), ProgressUnit::Bytes);
         counter.add(body.len() as u64);
         let _progress = ProgressBar::show(&counter);
-        // `timeout` covers the wait for another client's migration, and `db_timeout` covers the execution.
+        // `timeout` limits how long the request waits, e.g. for another client's migration, and `db_timeout` limits how
+        // long its statements run.
         let ms = options.timeout.as_millis().max(1);
         let path = format!("db/request?{parameters}&timings&timeout={ms}ms&db_timeout={ms}ms");
         let request = OutgoingRequest::post(&path, Upload::json(body)).with_timeout(RequestTimeout::None);
@@ -167,7 +180,10 @@ impl Batch {
         let path = migration.path.display();
         let mut seconds = 0.0;
         for at in positions {
-            ensure!(at < results.len(), "{path}: the server returned too few results");
+            ensure!(
+                at < results.len(),
+                "{path}: the server returned fewer results than the request has statements"
+            );
             seconds += results[at].time;
             let Some(error) = &results[at].error else { continue };
             match self.origins[at] {
@@ -198,7 +214,7 @@ pub struct Options {
 
 /// Runs a linearizable query and returns its rows.
 pub fn query(client: &ApiClient, sql: &str) -> anyhow::Result<Vec<Vec<Value>>> {
-    // A follower may need minutes to apply a large migration that has just been committed.
+    // Use a long timeout, because a follower may need minutes to apply a large migration that has just been committed.
     let path = "db/query?level=linearizable&linearizable_timeout=10m";
     let request = OutgoingRequest::post(path, Upload::json(serde_json::to_vec(&[sql])?));
     let result = fetch_results(client, &request.with_timeout(RequestTimeout::None))?.pop();

@@ -1,4 +1,4 @@
-//! The notation in which the shell writes values as CSV, TSV and JSON, and `.import` reads them back.
+//! The notation in which the shell writes values as CSV, TSV and JSON, so that `.import` can read them back.
 //!
 //! Neither CSV nor JSON can express all of SQLite's storage classes, so we use PostgreSQL's conventions for CSV: a
 //! quoted field is always text, and the type of an unquoted field is inferred.
@@ -16,7 +16,8 @@ use std::io::{self, Write};
 use crate::output::renderer::{DelimitedRenderer, Renderer};
 use crate::results::{CellValue, ResultSummary, to_hex};
 
-/// Represents NULL where an empty field would produce an empty line, which CSV readers skip.
+/// Represents NULL in a file with only one column. There, an empty field would produce an empty line, which CSV readers
+/// skip.
 const NULL_FIELD: &str = r"\N";
 const BLOB_PREFIX: &str = r"\x";
 /// The only key of a JSON object that represents a BLOB.
@@ -78,7 +79,8 @@ impl Renderer for ExportRenderer {
     }
 }
 
-/// Encodes a value as JSON. An array of bytes would be imported as nested JSON, so a BLOB is a tagged object.
+/// Encodes a value as JSON. A BLOB is encoded as an object such as `{"$blob":"00FF"}`, because `.import` would treat an
+/// array of bytes as nested JSON.
 pub fn encode_json<'c>(cell: &'c CellValue<'_>) -> Cow<'c, str> {
     match cell {
         CellValue::Blob(bytes) => format!(r#"{{"{BLOB_KEY}":"{}"}}"#, to_hex(bytes)).into(),

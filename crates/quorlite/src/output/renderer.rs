@@ -248,7 +248,8 @@ impl Renderer for SqlLiteralRenderer {
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         let literals = cells.iter().map(|cell| match cell {
-            // The sqlite3 shell would read CR LF back as LF.
+            // Write text that contains a carriage return or a NUL character in hexadecimal. A string literal cannot
+            // contain NUL, and the sqlite3 shell would read CR LF back as LF.
             CellValue::Text(text) if text.contains(['\r', '\0']) => {
                 format!("CAST(X'{}' AS TEXT)", to_hex(text.as_bytes())).into()
             }

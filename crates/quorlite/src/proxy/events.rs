@@ -1,8 +1,8 @@
 //! Tracks the position in a change feed or live query, so that the stream can continue on another node.
 //!
-//! Only complete events are passed on to the client. A change feed resumes after the last event ID, with the
-//! `Last-Event-ID` header. A live query has no position: it is opened again, and its first result replaces the client's
-//! rows.
+//! Only complete events are forwarded to the client. A change feed resumes after the last event ID, which the proxy
+//! sends in the `Last-Event-ID` header. A live query has no position. The proxy subscribes to it again, and the first
+//! result of the new subscription replaces the rows that the client already has.
 
 use bytes::{Bytes, BytesMut};
 use hyper::HeaderMap;
@@ -19,7 +19,8 @@ pub struct EventSplitter {
     /// The beginning of an incomplete event.
     partial: BytesMut,
     last_id: Option<HeaderValue>,
-    /// Whether a message has been passed on since `last_id`, e.g. the first part of a large write.
+    /// Whether the client has received a message after the event with ID `last_id`, e.g. the first part of a large
+    /// write. Resuming from `last_id` would then deliver that message twice.
     is_past_last_id: bool,
 }
 
@@ -42,7 +43,8 @@ impl EventSplitter {
     /// Adds the next chunk from the node, and returns the events that are now complete.
     pub fn push(&mut self, chunk: &[u8]) -> Bytes {
         let terminator: &[u8] = if self.is_json_lines { b"\n" } else { b"\n\n" };
-        // Search only the new bytes, including a terminator that spans two chunks.
+        // Search only the new bytes for a terminator. Start slightly before them, in case the terminator spans two
+        // chunks.
         let searched = self.partial.len().saturating_sub(terminator.len() - 1);
         self.partial.extend_from_slice(chunk);
         let last = self.partial[searched..]
@@ -54,13 +56,14 @@ impl EventSplitter {
         events
     }
 
-    /// Finds the last event ID in `events`, and whether a message follows that event.
+    /// Updates `last_id` to the last event ID in `events`, and records whether a message follows that event.
     fn record_position(&mut self, events: &[u8]) {
         #[derive(Deserialize)]
         struct Message<'a> {
             id: &'a str,
         }
-        // In Server-Sent Events, the ID comes before the data of its event, and an empty line ends the event.
+        // Scan the lines backward. In Server-Sent Events, the ID comes before the data of its event, so a data line
+        // belongs to a later event only if an empty line, which ends an event, separates it from the ID.
         let (mut has_later_message, mut has_data) = (false, false);
         for line in events.rsplit(|byte| *byte == b'\n') {
             let id = match self.is_json_lines {
@@ -68,7 +71,8 @@ impl EventSplitter {
                 false => line.strip_prefix(b"id: "),
             };
             if let Some(id) = id.and_then(|id| HeaderValue::from_bytes(id).ok()) {
-                // A heartbeat between two parts of a write repeats the previous ID.
+                // A heartbeat that is sent between two parts of a large write repeats the previous ID. The client has
+                // then still received a message after that ID.
                 let is_repeated = self.last_id.replace(id.clone()) == Some(id);
                 self.is_past_last_id = has_later_message || (is_repeated && self.is_past_last_id);
                 return;
@@ -79,8 +83,9 @@ impl EventSplitter {
         self.is_past_last_id |= has_data;
     }
 
-    /// Discards any incomplete event, and changes `request` so that it continues the stream. Returns false if the client
-    /// would receive a message twice, in which case the client must reconnect itself.
+    /// Discards any incomplete event, and changes `request` so that it continues the stream. Returns false if resuming
+    /// would deliver a message to the client twice. The proxy must then end the stream, and the client has to
+    /// reconnect.
     pub fn prepare_to_resume(&mut self, request: &mut Parts) -> bool {
         self.partial.clear();
         if request.uri.path() != "/db/changes" {

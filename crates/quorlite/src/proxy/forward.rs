@@ -1,4 +1,4 @@
-//! Sends a request to one node after another, and passes the response on to the client.
+//! Forwards a request to a node, retries it on other nodes if necessary, and returns the response to the client.
 //!
 //! A retry is triggered when no complete response arrives, or when an endpoint that accesses the database reports that
 //! the request was not executed or that its outcome is unknown.
@@ -32,7 +32,8 @@ const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// truncated responses and retryable errors while it can still retry. The response to a request that failed as a whole
 /// fits into this buffer.
 const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
-/// Delay before an event stream that a node has ended is reopened, so that unavailable nodes cause no busy loop.
+/// Minimum delay before the proxy reopens an event stream that has ended. The delay prevents a busy loop while the
+/// nodes are unavailable.
 const REOPEN_DELAY: Duration = Duration::from_millis(100);
 
 const INVALID_HOST_MESSAGE: &str = "invalid Host header; connect to this proxy as localhost\n";
@@ -109,7 +110,8 @@ impl Forwarder {
         }
         match EventSplitter::for_response(response.headers()) {
             Some(splitter) if request.is_buffered => {
-                // The stream may outlast the response of this node.
+                // The stream may continue on another node after this response ends, so this response's length does not
+                // apply.
                 response.headers_mut().remove(CONTENT_LENGTH);
                 response.map(|body| self.stream_events(request, splitter, body))
             }
@@ -117,14 +119,16 @@ impl Forwarder {
         }
     }
 
-    /// Returns a new idempotency key and a recent log index, or `None` if the nodes may not support keys.
+    /// Returns a new idempotency key and a recent log index. Returns `None` if no log index is known, in which case the
+    /// nodes may not support idempotency keys.
     fn generate_key(&self) -> Option<(HeaderValue, u64)> {
         let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
         let key = HeaderValue::try_from(format!("{}-{number}", self.key_prefix));
         key.ok().zip(self.nodes.recent_log_index())
     }
 
-    /// Sends `request` until a node's response is final or `retry` allows no further attempt.
+    /// Sends `request` repeatedly until a node returns a response that needs no retry, or until `retry` allows no
+    /// further attempt.
     async fn send_with_retry(&self, request: &mut PendingRequest, mut retry: Retry) -> Response<NodeBody> {
         loop {
             let host = self.nodes.current_host();
@@ -142,7 +146,8 @@ impl Forwarder {
                 Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, no_response_from(&host)),
                 None => (AttemptFailure::Timeout, no_response_from(&host)),
             };
-            // A node that reports a lost attempt has noticed that the leader failed, which other nodes may not have.
+            // Switch to another node, unless this node responded that the outcome of the request is unknown. Such a
+            // node has already detected that the leader failed, whereas other nodes may not have detected it yet.
             if !(has_responded && failure == AttemptFailure::Lost) {
                 self.nodes.fail_over_from(&host);
             }
@@ -192,7 +197,7 @@ impl Forwarder {
         }
     }
 
-    /// Passes a response on as it arrives. If the node fails, the connection to the client is closed.
+    /// Streams a response to the client as it arrives. If the node fails, the connection to the client is closed.
     fn stream_to_client(self: Arc<Self>, response: Response<NodeBody>) -> Response<ProxyBody> {
         response.map(|NodeBody { buffered, rest }| {
             let Some(rest) = rest else {
@@ -207,7 +212,8 @@ impl Forwarder {
         })
     }
 
-    /// Passes a change feed or a live query on, and continues it on another node whenever its node fails or stops.
+    /// Streams a change feed or a live query to the client. Whenever the serving node fails or stops, the stream
+    /// continues on another node.
     fn stream_events(self: Arc<Self>, request: PendingRequest, splitter: EventSplitter, body: NodeBody) -> ProxyBody {
         let events = EventStream {
             forwarder: self,
@@ -226,7 +232,7 @@ struct EventStream {
     forwarder: Arc<Forwarder>,
     request: PendingRequest,
     splitter: EventSplitter,
-    /// The current node and its response.
+    /// The host of the node that currently serves the stream, and the body of its response.
     source: Option<(String, reqwest::Body)>,
 }
 
@@ -248,11 +254,13 @@ impl EventStream {
                 return None;
             }
             self.forwarder.nodes.fail_over_from(&host);
-            // A live query may be what crashed the node, so the failure counts toward the limit on attempts.
+            // The live query itself may have crashed the node. Count the failure toward the retry limit, so that the
+            // query is not resent indefinitely.
             let mut retry = Retry::new(self.request.policy, self.forwarder.retry_timeout);
             tokio::time::sleep(retry.next_delay(failure)?.max(REOPEN_DELAY)).await;
             let response = self.forwarder.send_with_retry(&mut self.request, retry).await;
-            // After an error, e.g. an expired ticket, the client receives that error when it reconnects.
+            // If the response is an error instead of an event stream, e.g. because the authentication ticket has
+            // expired, end the stream. The client receives the error when it reconnects.
             EventSplitter::for_response(response.headers())?;
             self.source = response.into_body().rest;
         }

@@ -24,15 +24,22 @@ mod tests;
 /// Maximum size of a request body that is buffered for retries. A larger request is sent only once.
 const BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The header with which a client makes its write safe to retry.
+/// The header in which a client sends its own idempotency key, which makes its write safe to retry.
 static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
-/// The header with the proxy's idempotency key. Unlike with a client's key, a disconnect still cancels the write.
+/// The header that carries an idempotency key that the proxy generated. A write with such a key is still canceled if
+/// the client disconnects, unlike a write with the client's own key.
 static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
-/// The header that carries a log index from before the write was first sent. If keys that were stored after that index
-/// may already have been evicted, a node rejects the retry instead of possibly running the write twice.
+/// The header that carries a log index from before the write was first sent. Nodes eventually evict old idempotency
+/// keys. If a node may have evicted keys that were stored after that index, it rejects the retry instead of possibly
+/// running the write twice.
 static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
-/// The header that reports whether an earlier attempt may have had an effect, and whether the request may still be
-/// executed. It also prevents a follower from resending the request, so that the proxy can count all attempts.
+/// The header that describes the attempt to the node:
+///
+/// * `first`: no earlier attempt has had an effect.
+/// * `resend`: an earlier attempt may have had an effect, and the node may still execute the request.
+/// * `resolve`: the node must only report the outcome of an earlier attempt, without executing the request.
+///
+/// The header also prevents a follower from resending the request, so that the proxy can count all attempts.
 static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
 
 /// The libSQL endpoints that run statements.
@@ -65,9 +72,9 @@ pub struct PendingRequest {
 }
 
 impl PendingRequest {
-    /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the request
-    /// needs an idempotency key and has none, `generate_key` provides the key and a recent log index, or `None` if the
-    /// nodes may not support keys.
+    /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the
+    /// request needs an idempotency key and has none, `generate_key` provides the key and a recent log index, or `None`
+    /// if the nodes may not support keys.
     pub async fn read(
         mut head: Parts,
         body: Incoming,
@@ -146,8 +153,9 @@ impl PendingRequest {
         format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
     }
 
-    /// Returns whether an error response means that another node should be tried. Other endpoints, such as `/status`,
-    /// describe one specific node, so their responses are returned unchanged.
+    /// Returns whether the request is for an endpoint that accesses the database. Only these requests are retried on
+    /// another node after an error response. Other endpoints, such as `/status`, describe one specific node, so their
+    /// responses are returned unchanged.
     pub fn accesses_database(&self) -> bool {
         let path = self.head.uri.path();
         path.starts_with("/db/") || LIBSQL_PATHS.contains(&path)
@@ -183,10 +191,11 @@ fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     if runs_statements && has_parameter("dry_run") {
         RetryPolicy::Always
     } else if runs_statements && head.headers.contains_key(SESSION_HEADER) {
-        // Even a query needs a key, because the session may have an open transaction.
+        // Even a query needs an idempotency key, because it may run in the session's open transaction.
         RetryPolicy::WithIdempotencyKey
     } else if runs_statements && head.headers.contains_key(TRANSACTION_HEADER) {
-        // Without the session's state, a node cannot detect a repeated statement in a transaction.
+        // This request is part of a transaction but carries no session state. A node therefore cannot detect that it is
+        // a retry, and would execute the statement twice.
         RetryPolicy::IfNoEffect
     } else if head.method.is_safe() || REPEATABLE_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
         RetryPolicy::Always

@@ -357,8 +357,8 @@ fn transfer_leadership(session: &mut Session, argument: &str) -> Result<(), Clie
     print_confirmation(session, "Leadership transferred.")
 }
 
-/// Prints a confirmation, except in line mode ([`InputSource::LineMode`]), where the output must match rqlite's shell,
-/// which prints nothing.
+/// Prints a confirmation message. Prints nothing in line mode ([`InputSource::LineMode`]), because the output in that
+/// mode must match rqlite's shell, which prints no confirmations.
 fn print_confirmation(session: &Session, text: &str) -> Result<(), ClientError> {
     match session.source {
         InputSource::Terminal | InputSource::Script => session.print(text),

@@ -40,7 +40,7 @@ struct NodeStatus {
     /// `None` if the node does not report them.
     disk: Option<(u64, u64)>,
     quarantine_reason: String,
-    /// Offset of the node's clock from the local clock.
+    /// Offset of the node's clock from the local clock. The offset is positive if the node's clock is ahead.
     clock_offset_ms: Option<f64>,
     /// A log index, and the hash of the node's content at that index.
     hash: Option<(u64, String)>,
@@ -266,7 +266,7 @@ fn check_disk_space(node: &NodeStatus) -> Option<String> {
     };
     (free < threshold.saturating_mul(LOW_DISK_WRITE_THRESHOLD_MULTIPLE)).then(|| {
         format!(
-            "Node {} has {} MB of disk space left; {consequence}. Free some space.",
+            "Node {} has {} MB of disk space left; {consequence}. Free some space or enlarge the volume.",
             node.id,
             mb(free)
         )

@@ -61,10 +61,10 @@ pub struct ShellArguments {
     /// Continue a script after an error; the exit code is still 1.
     #[arg(long = "continue-on-error")]
     continues_on_error: bool,
-    /// Timeout for an HTTP response, e.g. 10s or 2m (default: 30s; none for a write).
+    /// Timeout for an HTTP response, e.g. 10s or 2m (default: 30s for queries, no timeout for writes).
     #[arg(short = 't', long, value_name = "DURATION", value_parser = parse_duration)]
     http_timeout: Option<Duration>,
-    /// URL path prefix of nodes behind a reverse proxy.
+    /// Path prefix to add to request URLs if the nodes are behind a reverse proxy, e.g. /quorlite/.
     #[arg(short = 'P', long, value_name = "PATH", default_value = "/")]
     prefix: String,
     /// Print the version.
@@ -78,8 +78,8 @@ pub struct ShellArguments {
 }
 
 impl ShellArguments {
-    /// Parses `args` with `command`, which must include these options. As in rqlite's shell, a repeated option
-    /// overrides the earlier value.
+    /// Parses `args` using the clap definition `command`, which must include the options of [`ShellArguments`]. As in
+    /// rqlite's shell, a repeated option overrides the earlier value.
     fn parse_with(command: clap::Command, args: &[String]) -> Result<Self, clap::Error> {
         let program = command.get_name().to_owned();
         let matches = command

@@ -81,7 +81,8 @@ pub struct Session {
     pub transaction: ShellTransaction,
     /// Whether the whole input is a single `-e` argument.
     pub is_single_command: bool,
-    /// Whether the user set `--http-timeout`. Otherwise, the shell waits for as long as the server lets a write run.
+    /// Whether the user set `--http-timeout`. If not, the shell applies no client-side timeout to writes, and relies on
+    /// the server's timeout.
     pub has_http_timeout: bool,
     /// Whether `.read` is running a file.
     pub is_reading_file: bool,
@@ -155,7 +156,7 @@ impl Session {
     }
 
     /// Returns the URL parameters that are common to the user's SQL requests: the read consistency level and, if the
-    /// shell was invoked as `quorlite`, `stored_dates`.
+    /// shell was invoked as `quorlite`, `stored_dates`, which makes the server return dates without reformatting them.
     pub fn query_parameters(&self) -> String {
         let mut parameters = format!("level={}", self.settings.consistency);
         if self.name == ProgramName::Quorlite {
@@ -165,8 +166,8 @@ impl Session {
         parameters
     }
 
-    /// Returns whether results are written exactly as they are stored, because the output mode is meant for programs.
-    /// When the shell is invoked as `rqlite`, CSV and JSON keep rqlite's format instead.
+    /// Returns whether values are printed exactly as they are stored, which is the case in machine-readable output
+    /// modes. When the shell is invoked as `rqlite`, CSV and JSON keep rqlite's format instead.
     pub fn preserves_values(&self) -> bool {
         self.settings.mode.writes_sql() || self.settings.mode.is_importable() && self.name == ProgramName::Quorlite
     }

@@ -41,7 +41,8 @@ pub struct StatementError {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can use TEMP tables without BEGIN.
+    /// Whether this batch is the only SQL that the shell will send. Such a batch is sent without session headers, which
+    /// allows it to use TEMP tables without BEGIN.
     pub is_whole_session: bool,
     /// The script position of each statement. Empty if all statements are at the session's current position.
     pub locations: &'t [Option<Location>],
@@ -200,8 +201,9 @@ fn report_statement_errors(
         session.record_error();
     }
     for error in errors {
-        // The server reports a TEMP table that does not last as long as the script expects. Stop even if the script
-        // ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
+        // The server returns `SQLITE_MISUSE` if a TEMP table would not outlive its request or transaction. Abort the
+        // script even if it normally continues after errors. Otherwise, a script that copied a table into the TEMP
+        // table could drop the original next, and lose the data.
         session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
         if let Some(location) = batch.locations.get(error.position) {
             session.location.clone_from(location);
@@ -216,7 +218,9 @@ fn report_statement_errors(
     Ok(())
 }
 
-/// Returns how long to wait for the response to `batch`. Giving up would cancel a write that is still allowed to run.
+/// Returns the client-side timeout for `batch`. Unless the user set `--http-timeout`, writes have no client-side
+/// timeout, because disconnecting would cancel a write that is still within the server's time limit. The same applies
+/// to queries if the user has set a limit with `.timeout`.
 fn http_timeout(session: &Session, batch: &StatementBatch<'_>) -> RequestTimeout {
     let is_read = batch.texts.iter().all(|text| syntax::looks_like_query(text));
     match session.has_http_timeout || is_read && session.settings.timeout.is_zero() {

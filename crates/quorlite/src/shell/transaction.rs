@@ -69,7 +69,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         // Statements that were typed or pasted together also stop at the first error, because a later COMMIT would
         // commit a partial transaction.
         if is_typed && session.error_count > errors_before {
-            return session.print_error("The statements after the failed one were not run.");
+            return session.print_error("The statements after the failed statement were not run.");
         }
         if session.should_stop_script(errors_before) {
             break;
@@ -172,7 +172,8 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
                 "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
             )))
         }
-        // Only a read-only transaction makes SQLite reject a write, so such a transaction is not buffered.
+        // Buffer a script's transaction, unless it is read-only. A buffered transaction is later sent with a plain
+        // BEGIN, which would not reject writes.
         (State::Direct, Some(Control::Begin(mode)))
             if is_script_transaction && !is_open && mode != BeginMode::ReadOnly =>
         {
@@ -266,12 +267,15 @@ fn commit(session: &mut Session) -> Result<(), ClientError> {
             // script must not continue, because its later statements may depend on the outcome.
             session.transaction.script_syntax = None;
             session.is_aborted |= session.source != InputSource::Terminal;
-            session.print_error("The outcome of the transaction is unknown. Enter COMMIT again to find out.")?;
+            session.print_error(
+                "The outcome of the transaction is unknown. Enter COMMIT again to find out whether it was committed.",
+            )?;
             return Err(error);
         }
     };
     session.transaction.has_failed = true;
-    // A deferred foreign key violation leaves the transaction open, but a script cannot repair it.
+    // If COMMIT fails because of a deferred foreign key violation, the transaction stays open. A user could fix the
+    // violation and commit again, but a script cannot, so roll back a script's transaction.
     if session.transaction.script_syntax.is_some() && session.transaction.token().is_some() {
         session.transaction.abort(&session.client, "");
         session.transaction.state = State::Direct;
@@ -311,7 +315,8 @@ fn roll_back(session: &mut Session) -> Result<(), ClientError> {
 /// shell, so that the statement can be repeated.
 fn send_end(session: &mut Session, statement: &str) -> Result<serde_json::Value, ClientError> {
     let client = std::rc::Rc::clone(&session.client);
-    // Every user who can begin a transaction is authorized to use `/db/query`.
+    // Send the statement to `/db/query`, because every user who can begin a transaction, including a read-only user, is
+    // authorized to use that endpoint.
     let request = OutgoingRequest::post("db/query", Upload::sql(statement.to_owned()));
     let response = client.send(&request.in_session(&session.transaction.headers))?;
     let headers = response.session_headers();
@@ -385,7 +390,8 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     if open.needs_load() {
         return load_buffered_transaction(session, open);
     }
-    // The mode is irrelevant for a single request, and SQLite does not know all of Quorlite's modes.
+    // Send a plain BEGIN instead of the script's BEGIN statement. The transaction mode is irrelevant within a single
+    // request, and SQLite cannot parse Quorlite's additional modes.
     let statements = open.statements.iter().map(String::as_str);
     let texts: Vec<&str> = ["BEGIN"].into_iter().chain(statements).chain(["COMMIT"]).collect();
     let batch = StatementBatch {
@@ -406,7 +412,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     let Some(error) = result.error else { return Ok(()) };
     let statement = texts.get(error.position).copied().unwrap_or_default();
     let hint = if error.code == "SQLITE_INTERRUPT" {
-        "; raise the limit with a command such as .timeout 1h"
+        "; raise the statement timeout with a command such as .timeout 1h"
     } else {
         ""
     };

@@ -45,18 +45,23 @@ impl fmt::Display for Location {
     }
 }
 
-/// The shell's side of its session on the server.
+/// The client-side state of the shell's session on the server, including the current transaction.
 #[derive(Debug)]
 pub struct ShellTransaction {
     pub state: State,
-    /// The headers for the next request.
+    /// The session headers to send with the next request. They carry the session's state, such as the transaction
+    /// token.
     pub headers: SessionHeaders,
-    /// The headers before the open transaction began. The shell returns to them if it abandons the transaction.
+    /// The session headers as they were before the open transaction began. The shell restores these headers if it
+    /// aborts the transaction.
     pub autocommit_headers: SessionHeaders,
-    /// Set from the start to the end of a transaction that a script began.
+    /// If a script began the current transaction, how the transaction's statements are terminated. Otherwise, `None`.
     pub script_syntax: Option<ScriptSyntax>,
-    /// If SAVEPOINT began the transaction: the savepoint's name, and at most how many savepoints with that name are open.
-    /// The shell needs this to recognize the end of the transaction even after the server has rolled it back.
+    /// If SAVEPOINT began the transaction, the savepoint's name and an upper bound on the number of open savepoints
+    /// with that name.
+    ///
+    /// The shell uses this to recognize the RELEASE that ends the transaction, even after the server has rolled the
+    /// transaction back.
     pub outer_savepoint: Option<(String, usize)>,
     /// Whether any transaction in the input failed or was left open. In line mode, the shell then exits with code 1.
     pub has_failed: bool,
@@ -149,8 +154,9 @@ impl ShellTransaction {
         )))
     }
 
-    /// Notes that `control` is about to run. Returns COMMIT for a RELEASE that ends the transaction, and otherwise
-    /// `control` itself.
+    /// Tracks savepoint nesting for the transaction control statement `control`, which is about to run. Returns
+    /// `Control::Commit` if `control` is a RELEASE that ends the transaction, and otherwise returns `control`
+    /// unchanged.
     pub fn resolve_release(&mut self, control: Control) -> Control {
         let is_autocommit = self.is_autocommit();
         match (&control, &mut self.outer_savepoint) {
@@ -165,7 +171,8 @@ impl ShellTransaction {
     }
 
     /// Rolls back the server's transaction, if there is one, and enters the failed state. Returns whether the server
-    /// confirmed the rollback. A transaction that is merely abandoned has no effect either, and eventually times out.
+    /// confirmed the rollback. Even without a confirmation, the transaction has no effect: the shell never commits it,
+    /// and it eventually times out on the server.
     pub fn abort(&mut self, client: &ApiClient, error: &str) -> bool {
         let is_confirmed = self.token().is_none_or(|token| {
             let request = OutgoingRequest::post("db/transaction/rollback", None).with_timeout(RequestTimeout::Short);

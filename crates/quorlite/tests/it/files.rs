@@ -215,7 +215,8 @@ fn statements_from_execute_flags_run_in_order_until_one_fails() {
     ];
     let output = node.shell_command(&args).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    // A row with only NULL is written as `\N`, because an empty line would be skipped. The error goes to stderr, not to stdout.
+    // A row with only NULL is written as `\N`, because an empty line would be skipped. The error goes to stderr, not to
+    // stdout.
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
         "0 row affected\n2 rows affected\nnick\nmomo\n\\N\n"

@@ -226,7 +226,7 @@ fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
              INSERT INTO child VALUES(1, 1), (2, 1), (3, 99); DELETE FROM child WHERE id = 1",
             create("child")
         ));
-        // With the TEXT key, the rebuild changes the rowid of the existing violation.
+        // With a TEXT primary key, the rebuild changes the rowid of the row that already violates the foreign key.
         let rebuild = format!(
             "{} INSERT INTO new SELECT id, parent FROM child; DROP TABLE child; ALTER TABLE new RENAME TO child;",
             create("new")
@@ -297,7 +297,8 @@ fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
 
 #[test]
 fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
-    // With only one fork, a second dry run fails for as long as the first one is running.
+    // Allow only one open transaction, so that a second dry run fails while the first is running. The test uses that
+    // failure to detect whether the first dry run is still running.
     let node = Node::start_with(&["-txn-max-open", "1"]);
     let endless = Directory::new(&[("1.sql", ENDLESS_INSERT)]);
     let probe = Directory::new(&[("1.sql", "")]);
@@ -342,7 +343,8 @@ fn create_log_directory() -> Directory {
     Directory::new(&[("0.sql", &format!("{PARENT_AND_CHILD} CREATE TABLE log(n)"))])
 }
 
-/// Writes the migrations 1 to `count`, which each log their number before and after they rebuild `parent`.
+/// Writes the migration files numbered 1 to `count`. Each migration inserts its number into the `log` table before and
+/// after it rebuilds the `parent` table.
 fn add_logged_rebuilds(directory: &Directory, count: usize) {
     for number in 1..=count {
         let log = format!("INSERT INTO log VALUES({number});");
@@ -350,7 +352,8 @@ fn add_logged_rebuilds(directory: &Directory, count: usize) {
     }
 }
 
-/// A query that returns 1 if exactly the migrations in the history have run, completely, once and in order.
+/// A query that returns 1 if the `log` table matches the migration history: each recorded migration ran completely,
+/// exactly once and in order, and no other migration ran. Also checks that no `child` rows were lost.
 const IS_LOG_CONSISTENT: &str =
     "SELECT (SELECT count(*) FROM child) = 2 AND (SELECT group_concat(n ORDER BY rowid) FROM log)
     IS (SELECT group_concat(name || ',' || name ORDER BY name + 0) FROM quorlite_migrations WHERE name <> '0')";
@@ -400,7 +403,8 @@ fn killing_the_leader_or_the_client_never_applies_part_of_a_file() {
         let leader = nodes.iter().find(is_leader).unwrap_or(&nodes[0]);
         let port = nodes[round / 2].port;
         let mut client = directory.spawn(port, &[]);
-        // Let the client apply one file, and then vary the point in the next files at which the fault occurs.
+        // Wait until the client has applied one file. Then send a random number of requests as a delay, so that the
+        // crash occurs at a different point in each round.
         let mut output = BufReader::new(client.stdout.take().unwrap());
         output.read_line(&mut String::new()).unwrap();
         (0..(seed >> (4 * round)) % 16).for_each(|_| drop(http_get(port, "/readyz")));

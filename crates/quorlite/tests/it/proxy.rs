@@ -161,7 +161,8 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
     let nodes = Node::start_cluster();
     nodes[0].execute("CREATE TABLE t (n)");
     let proxy = Proxy::start_for_cluster(nodes[1].port, "127.0.0.1:0", 3);
-    // The follower needs an open connection to the leader, on which its next request receives no response.
+    // Forward one write first, so that the follower has an open connection to the leader. After the leader is frozen,
+    // the next request on that connection receives no response.
     assert_eq!(
         send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT).0,
         200
@@ -174,7 +175,7 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
     assert!(response.contains("[[2]]"), "{response}");
 }
 
-/// The heads of the POST requests that a relay has received, in lower case.
+/// The request line and headers of each POST request that a relay has received, in lower case.
 type RelayedRequests = Arc<Mutex<Vec<String>>>;
 
 /// Starts a TCP relay that forwards requests to `port`, but drops the responses to the first `lost_count` POST
@@ -248,7 +249,8 @@ fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
                 .find_map(|line| line.strip_prefix("x-quorlite-attempt: "))
                 .unwrap()
         });
-        // The proxy abandons an attempt only if another node is ready, so with one node the number of attempts is exact.
+        // The proxy abandons an attempt only if another node is ready, so with one node the number of attempts is
+        // exact.
         assert_eq!(attempts.collect::<Vec<_>>(), ["first", "resend", "resolve", "resolve"]);
     }
     assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n2\n");
@@ -346,14 +348,14 @@ fn websockets_are_passed_through() {
     stream.get_mut().write_all(handshake.as_bytes()).unwrap();
     let head = read_until(&mut stream, "\r\n\r\n");
     assert!(head.starts_with("HTTP/1.1 101") && head.contains("hrana2"), "{head}");
-    // A final text frame, masked with zeros.
+    // Build a WebSocket text frame with the FIN bit set. The masking key is zero, so the payload is unchanged.
     let hello = br#"{"type":"hello"}"#;
     let frame = [&[0x81, 0x80 | hello.len() as u8, 0, 0, 0, 0][..], hello].concat();
     stream.get_mut().write_all(&frame).unwrap();
     let mut response = Vec::new();
     stream.read_until(b'}', &mut response).unwrap();
     assert!(String::from_utf8_lossy(&response).contains("hello_ok"));
-    // The client's connection ends with the node's.
+    // When the node exits, the proxy must close the client's connection.
     drop(node);
     stream.read_to_end(&mut response).unwrap();
 }

@@ -90,7 +90,7 @@ fn a_script_runs_in_one_session() {
     let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
     assert_eq!((code, stderr.as_str()), (0, ""));
     assert!(stdout.ends_with("id\n2\nforeign_keys\n0\n"), "{stdout}");
-    // The setting also applies to a transaction that is sent as a load.
+    // `PRAGMA foreign_keys=OFF` also applies to a transaction that the shell sends to `/db/load`.
     let script = "PRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA writable_schema=ON;\nINSERT INTO Post VALUES(8);\nCOMMIT;\n";
     assert_eq!(run_script(node.shell_command(&[]), script).0, 0);
     assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n7\n8\n");

@@ -38,7 +38,7 @@ fn rollback_and_a_missing_commit_change_nothing() {
     let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}ROLLBACK;\n"));
     assert_eq!((code, query_balances(&node).as_str()), (0, "100,0"), "{printed}");
     assert!(printed.contains("1 row affected\n1 row affected"), "{printed}");
-    // The statements before a ROLLBACK really run, so a rehearsal reports their errors.
+    // The statements before a ROLLBACK are executed, so their errors are reported even though nothing is committed.
     let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}{TRANSFER_SQL}ROLLBACK;\n"));
     assert_eq!((code, query_balances(&node).as_str()), (1, "100,0"), "{printed}");
     assert!(printed.contains("CHECK constraint failed"), "{printed}");

@@ -121,7 +121,8 @@ impl Machine<'_> {
         });
     }
 
-    /// Returns the names at the top level of all `.quorlite/kept-TIME` directories.
+    /// Returns the names of the top-level entries of all `.quorlite/kept-TIME` directories, into which `quorlite run`
+    /// moves local files instead of deleting them.
     fn kept_files(&self) -> Vec<String> {
         let list = |dir: PathBuf| std::fs::read_dir(dir).unwrap().flatten();
         let kept =

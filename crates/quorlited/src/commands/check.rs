@@ -38,8 +38,8 @@ pub struct CheckArguments {
     /// Print the results as one JSON document.
     #[arg(long)]
     json: bool,
-    /// First rebuild the database's indexes from its tables, if that repairs the database; back up the directory
-    /// beforehand.
+    /// Before checking, rebuild the database's indexes from its tables; the rebuild is kept only if it repairs the
+    /// database; back up the directory first.
     #[arg(long)]
     reindex: bool,
 }

@@ -37,7 +37,8 @@ pub struct RecoverArguments {
     /// Remove all other members from the cluster.
     #[arg(long, required = true)]
     single_node: bool,
-    /// Discard this unapplied log entry and all later entries, even if they were acknowledged.
+    /// Discard the log entry at this index and all later entries, even if they were acknowledged; the entry must not
+    /// have been applied yet.
     #[arg(long, value_name = "INDEX")]
     discard_from: Option<u64>,
     /// Skip the confirmation prompt.

@@ -197,8 +197,8 @@ async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServ
     }
 }
 
-/// Waits until the archive lag that `leader` reports implies that all writes acknowledged so far are archived. Returns
-/// the time until which the archive is complete.
+/// Waits until all writes that were acknowledged before this call are archived, based on the archive lag that `leader`
+/// reports. Returns the instant up to which the archive is complete.
 async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
     let started = Instant::now();
     let mut ticker = tokio::time::interval(Duration::from_millis(20));

@@ -206,7 +206,7 @@ fn start_ephemeral_node(temp_dir: &Path, args: &[&str]) -> (ServerProcess, Strin
 fn ephemeral_nodes_print_their_urls_when_ready_and_clean_up() {
     let temp_dir = tempfile::tempdir().unwrap();
     let count_directories = || std::fs::read_dir(temp_dir.path()).unwrap().count();
-    // An ordinary node would not exit before the test times out.
+    // An `-ephemeral` node must ignore `-stop-delay`. If it applied the one-hour delay, the test would time out.
     let start = |signal| (start_ephemeral_node(temp_dir.path(), &["-stop-delay=1h"]), signal);
     let nodes = [Signal::TERM, Signal::INT].map(start);
     assert_eq!(count_directories(), 2);

@@ -371,7 +371,8 @@ async fn restarted_node_is_ready_once_it_reports_a_leader() {
     cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#)
         .await;
-    // A node that missed the write would know the leader before it has caught up.
+    // Wait until every node has applied the write. A node that missed the write would, after its restart, report a
+    // leader before it has caught up and become ready.
     assert_same_content(&cluster.nodes).await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");

@@ -164,7 +164,7 @@ async fn single_node_with_a_corrupt_index_suggests_a_working_repair() {
     assert!(output.contains("rebuilt the indexes"), "{output}");
     let server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    // The failed write never reached the log, so its row still exists.
+    // The failed DELETE never reached the Raft log, so the row still exists.
     let deleted = server.post_text("/db/execute", delete).await;
     assert!(deleted.contains(r#""rows_affected":1"#), "{deleted}");
 }

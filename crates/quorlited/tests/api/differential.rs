@@ -1,11 +1,14 @@
 //! Runs generated sessions against Quorlite and against plain SQLite, and compares everything that a client can see.
 //!
-//! Each seed interleaves three clients. Each client uses one of the front ends, sends each request to a random node of
-//! a three-node cluster, and has a plain SQLite connection as its oracle. The test compares rows, column names, error
-//! codes and messages, counters, autocommit state and the final content of the database. After each step, the change
-//! feed consumers and live queries in [`consumer`] must also match the oracle.
+//! Each seed interleaves the requests of three clients. Each client uses one of the client APIs (a "front end", e.g.
+//! libSQL over WebSocket), and sends each request to a random node of a three-node cluster. The same request also runs
+//! on a plain SQLite connection, the oracle, which provides the expected result.
 //!
-//! `QUORLITE_SESSION_SEEDS=100..200` selects other seeds than the default ones.
+//! The test compares rows, column names, error codes and messages, change counts, last rowids, autocommit state and the
+//! final content of the database. After each step, the change feed consumers and live queries in [`consumer`] must also
+//! match the oracle.
+//!
+//! To run other seeds than the default ones, set e.g. `QUORLITE_SESSION_SEEDS=100..200`.
 
 mod client;
 mod consumer;
@@ -32,8 +35,8 @@ use crate::server::{TestServer, temp_data_dir};
 const SEEDS_DEFAULT: Range<u64> = 0..10;
 const STEPS_PER_SEED: usize = 150;
 
-/// The intentional differences from a SQLite connection: the text that docs/reference/compatibility.md uses for each,
-/// and how this test accounts for it.
+/// The intentional differences between Quorlite and a SQLite connection. Each pair contains the text that describes the
+/// difference in docs/reference/compatibility.md, and how this test accounts for the difference.
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "A write waits for the write lock",
@@ -118,7 +121,7 @@ fn seeds() -> Range<u64> {
     })
 }
 
-/// Gives the cluster and a new oracle the same initial schema.
+/// Drops all tables and views in the cluster and creates the initial schema. Returns a new oracle with the same schema.
 async fn reset(node: &TestServer) -> Oracle {
     let list = r#"["SELECT 'DROP ' || type || ' ' || name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite%'"]"#;
     let listed = node.post("/db/query", list).await.json();
@@ -198,7 +201,8 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
         consumers.assert_converged(&oracle, &history).await;
     }
     assert_same_content(generator.pick(&cluster.nodes), &oracle, &history).await;
-    // A last write that every consumer sees makes them read any wrong messages that are still pending.
+    // End with a write that affects every consumer. To receive that write, each consumer must first read all earlier
+    // messages, which exposes any incorrect message that is still unread.
     let last = "INSERT INTO parent(id, n) VALUES(1000, 1000)";
     cluster.nodes[0]
         .post_text("/db/execute", &json!([last]).to_string())
@@ -218,8 +222,10 @@ fn shell_command() -> Command {
     Command::new(shell)
 }
 
+/// Runs generated scripts in the shell and on the oracle, and compares the results.
+///
 /// Like `sqlite3 -bail`, the shell stops at the first error and rolls back an open transaction. Each seed therefore
-/// runs many short scripts.
+/// runs many short scripts instead of one long script.
 #[tokio::test(flavor = "multi_thread")]
 async fn shell_scripts_behave_like_sqlite_scripts() {
     let (temp_dir, dir) = temp_data_dir();

@@ -112,7 +112,7 @@ async fn node_returns_the_largest_value_that_it_can_store() {
         .await;
     assert!(rejected.contains("write_discarded"), "{rejected}");
     execute_ok(&server, &format!("INSERT INTO t VALUES(randomblob({}))", 4 * MB)).await;
-    // As an escaped string, the value is larger than the whole share for results.
+    // As an escaped JSON string, the value is larger than the entire memory budget for results.
     let response = server.download("/db/query?q=SELECT+a+FROM+t").await;
     assert!(
         response.len() > 14 * MB && response.ends_with(b"\"]]}]}"),
@@ -146,7 +146,7 @@ async fn query_and_write_results_that_do_not_fit_fail_with_an_error() {
 #[tokio::test]
 async fn idle_read_only_transactions_do_not_starve_other_transactions() {
     let (server, _temp_dir) = start_with_limit(128, &["-txn-idle-timeout", "10m"]).await;
-    // Together, these parameters exceed the share for transactions.
+    // Together, the parameters of these queries exceed the memory budget for transactions.
     let query = json!([["SELECT ? IS NULL", "a".repeat(2 * MB)]]).to_string();
     for _ in 0..4 {
         let started = server.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
@@ -181,7 +181,8 @@ async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
 async fn stored_sql_is_limited_in_count_and_in_expansion() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});
-    // Storing used to take time in proportion to the number of stored texts, so this request ran for minutes.
+    // Regression test: the cost of `store_sql` used to grow with the number of stored statements, which made this
+    // request run for minutes.
     let results = run_pipeline(&server, (0..132_000).map(|id| store(id, "")).collect()).await;
     assert_eq!(results["results"][131_000]["type"], "ok");
     assert_eq!(results["results"][131_999]["error"]["code"], "SQL_STORE_TOO_LARGE");

@@ -158,7 +158,8 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     };
     cluster.nodes[0].wait_for("/status?key=store.nodes", left(2)).await;
     cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
-    // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it commits.
+    // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it
+    // commits.
     let is_counted = |response: &crate::server::TestResponse| response.json()["store"]["nodes_reaped_ok"] == 1;
     tokio::select! {
         _ = cluster.nodes[0].wait_for("/debug/vars?key=store", is_counted) => {}

@@ -3,7 +3,8 @@
 use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
 use crate::server::{TestServer, temp_data_dir};
 
-/// Each step of this write is slow, so a limit on steps would not stop it in time.
+/// A write that never finishes. Each SQLite virtual machine instruction in it is slow, so a limit on the number of
+/// instructions would not stop the write before the test times out.
 const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
                        SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
 

@@ -297,7 +297,8 @@ async fn read_only_user_cannot_use_or_starve_write_transactions() {
     let last_index = async || server.get("/status?key=store.raft.last_log_index").await.body;
     let before = last_index().await;
     let mut invented = reading["transaction"].as_str().unwrap().to_owned();
-    // Change only the random bits that are not checked against the user.
+    // Forge a token for a transaction that does not exist. Change only some of the token's random digits, so that the
+    // token still passes the check that binds it to the user.
     invented.replace_range(40..47, "0123456");
     assert_eq!(as_reader("/db/transaction/rollback", &invented, "").await, 200);
     assert_eq!(last_index().await, before);

@@ -265,8 +265,8 @@ async fn node_survives_responses_much_larger_than_their_values() {
     let rows = query_sql(&node, "SELECT count(*) FROM b").await;
     assert!(rows.contains("[[2]]"), "{rows}");
 
-    // The eight rows of the following query together exceed the node's share for results, so the server must wait
-    // until the client has received one row before it produces the next.
+    // The eight rows of the following query together exceed the memory that the node reserves for results, so the
+    // server must wait until the client has received one row before it produces the next.
     execute_sql(&node, "UPDATE b SET x=zeroblob(7500000)").await;
     let rows = query_sql(&node, "SELECT p.x FROM b p, b, b").await;
     assert!(rows.len() > 8 * 10_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
@@ -295,7 +295,7 @@ async fn node_survives_a_large_schema() {
     execute_sql(&node, "CREATE TABLE t(a)").await;
     // Each SQLite connection needs 30 MB to parse one of these views, and a transaction uses two connections.
     let view = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(450_000));
-    // Creating one takes several seconds of CPU time in a debug build, which is minutes on a busy machine.
+    // Creating such a view takes several seconds of CPU time in a debug build, and can take minutes on a busy machine.
     let target = "/db/execute?timeout=10m&db_timeout=10m";
     let created = node.post_text(target, &json!([view("first")]).to_string()).await;
     assert!(!created.contains("error"), "{created}");

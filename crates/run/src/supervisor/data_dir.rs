@@ -35,11 +35,14 @@ impl Supervisor<'_> {
         let weak = Arc::downgrade(&handle);
         std::thread::spawn(move || {
             let is_needed = || weak.strong_count() > 0;
-            // Wait first, because a machine that takes over immediately needs only the files that it does not have.
+            // Wait before the first download. A machine that takes over immediately needs only the chunks of the files
+            // that it is missing, so prefetching all chunks would be wasted work.
             std::thread::sleep(REPORT_INTERVAL);
             while is_needed() {
                 if let Err(error) = cache.refresh(&cluster, is_needed) {
-                    log_message(&format!("could not download files in advance: {error}"));
+                    log_message(&format!(
+                        "could not prefetch the application's files from the cluster: {error}"
+                    ));
                 }
                 std::thread::sleep(REPORT_INTERVAL);
             }
@@ -167,7 +170,8 @@ impl Supervisor<'_> {
     pub(super) fn synchronize_data_dir(&mut self, copy: LocalCopy) -> Result<Replicator, Error> {
         let (mut plan, mut manifest) = self.plan_start(&copy)?;
         let root = self.dir.root.clone();
-        // An interrupted installation must count as a crash. A first import installs nothing.
+        // Mark the baseline as unclean, so that an interrupted installation is treated like a crash. The initial import
+        // skips this step, because it installs no files from the cluster.
         let is_first_run = matches!(self.baseline, Baseline::Unknown);
         if !is_first_run || plan.adopted.is_empty() {
             self.save_baseline(self.baseline.to_unclean())?;
@@ -188,7 +192,7 @@ impl Supervisor<'_> {
                 .get(path)
                 .filter(|installed| installed.chunks == entry.chunks)
             {
-                // Avoid reading the file again.
+                // Record the installed file's stamp, so that the first sync does not read the file again.
                 entry.stamp = installed.stamp;
             }
         }
@@ -222,7 +226,8 @@ impl Supervisor<'_> {
         Ok(replicator)
     }
 
-    /// Stores everything that the stopped application has left behind, and then lets another machine take over.
+    /// Stores the stopped application's remaining changes in the cluster, and then releases ownership so that another
+    /// machine can take over.
     pub(super) fn hand_over(&mut self, replicator: &Replicator) -> Result<(), Error> {
         let root = self.dir.root.clone();
         // This also stores changes that another program made to a database after the application's last commit.

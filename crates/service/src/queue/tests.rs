@@ -16,7 +16,8 @@ use super::{QueueResult, QueuedWrite};
 use crate::testing::{NoPeers, TEST_TIMEOUT, open_node, test_options};
 use crate::{Caller, Service, SqlRequest};
 
-/// A disk on which the WAL cannot grow beyond 1 MB, until that has failed a given number of times.
+/// A disk that reports "disk full" when the WAL would grow beyond 1 MB. After `failures_left` such failures, writes
+/// succeed again.
 struct BrieflyFullDisk {
     failures_left: AtomicU32,
 }

@@ -152,7 +152,8 @@ struct SingleChunkSink<E> {
 }
 
 impl<E: ResultEncoder> SingleChunkSink<E> {
-    /// Calls `encode`, unless its input of `bytes` bytes fills a chunk by itself.
+    /// Calls `encode`, whose input is `bytes` bytes long. Stops the read if the input alone would fill a chunk, if the
+    /// encoder requests a stop, or if the output has filled a chunk.
     fn encode(&mut self, bytes: usize, encode: impl FnOnce(&mut E) -> ControlFlow<()>) -> ControlFlow<()> {
         if bytes >= CHUNK_BYTES || encode(&mut self.encoder).is_break() || self.encoder.has_full_chunk() {
             self.has_stopped = true;
@@ -296,8 +297,9 @@ impl fmt::Debug for ResponseBody {
 /// Encodes the results of a read into a buffer. The caller removes encoded bytes with [`Self::take`] and sends them to
 /// the client, after which the encoder can no longer change them.
 pub trait ResultEncoder: RowSink + Sized + 'static {
-    /// Returns whether at least [`CHUNK_BYTES`] bytes of output are pending. While it does, the caller must call
-    /// [`Self::take`] before it passes anything else to the encoder. Returns false once the encoder has stopped a read.
+    /// Returns whether at least [`CHUNK_BYTES`] bytes of output are pending. As long as this returns true, the caller
+    /// must call [`Self::take`] before it passes anything else to the encoder. Returns false once the encoder has
+    /// stopped a read.
     fn has_full_chunk(&self) -> bool;
     /// Like [`RowSink::row`], for a row whose values total `bytes` bytes, which is at least [`CHUNK_BYTES`].
     ///
@@ -334,7 +336,8 @@ impl ResultEncoder for RowEncoder {
     }
 
     fn large_row(&mut self, cells: &[CellRef<'_>], bytes: usize) -> Result<ControlFlow<()>, Exhausted> {
-        // The row fills the chunk, so `take` counts it again right after this reservation ends.
+        // This reservation is needed only while the row is encoded. The row fills the chunk, so `take` is called next,
+        // and charges the encoded bytes to `Share::Results` again.
         let _memory = Share::Results.reserve(bytes)?;
         Ok(self.row(cells))
     }
@@ -353,14 +356,15 @@ fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
     cells.iter().map(CellRef::bytes).sum()
 }
 
-/// Feeds an encoder whose output is sent in chunks. Returns `Break` after a row or result that has filled a chunk.
+/// Wraps an encoder whose output is sent in chunks. Returns `Break` after a row or result that has filled a chunk, so
+/// that the caller can send the chunk before it continues.
 ///
 /// If a large row does not fit in memory, its statement fails and the remaining rows of that statement are dropped.
 struct MeteredEncoder<E> {
     encoder: E,
     denial: Option<Exhausted>,
-    /// The size of the values in all large rows, which the response cannot be smaller than. It lets a response that
-    /// exceeds its size limit fail before the first part of such a row is sent.
+    /// The total size of the values in all large rows so far, which is a lower bound on the size of the response. With
+    /// this bound, a response that exceeds its size limit can fail before any part of the offending row is sent.
     large_rows_bytes: u64,
 }
 

@@ -143,7 +143,9 @@ struct ChunkSink<E> {
 }
 
 impl<E: ResultEncoder> ChunkSink<E> {
-    /// Sends all full chunks. `flow` is the result of the encoder, which stops the read unless it only paused for them.
+    /// Sends all full chunks, and returns whether the read should continue. `flow` is the value that the encoder
+    /// returned. If a chunk is full, `Break` only means that the encoder paused so that the chunk can be sent.
+    /// Otherwise, `Break` stops the read.
     fn send_full_chunks(&mut self, mut flow: ControlFlow<()>) -> ControlFlow<()> {
         while self.metered.encoder.has_full_chunk() {
             if self.chunks.fail_if_too_large(self.metered.large_rows_bytes) {

@@ -37,15 +37,16 @@ use crate::{
     authorize,
 };
 
-/// The position that the end marker is stored with.
+/// The statement position that is stored with the end marker, which prevents earlier attempts of a request from
+/// applying further writes.
 const END_POSITION: u64 = u64::MAX;
 
 const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key has expired, or was already used for \
      different statements; check the data before you retry";
 const NOT_RESENT_MESSAGE: &str =
-    "the request was not executed again, because a node failed during each of two attempts to execute it";
+    "the request was not executed again, because a node failed during both attempts to execute it";
 
-/// Which attempt to send a request this is.
+/// Specifies whether a request is being sent for the first time or is being resent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Attempt {
     /// No earlier attempt has had any effect, or ever will.
@@ -63,9 +64,10 @@ pub struct KeyedRequest {
     pub(super) attempt: Attempt,
     /// Identifies the next statement within the request, in the same way in every attempt.
     pub(super) position: u64,
-    /// The number of derived keys that are stored.
+    /// The number of derived idempotency keys (`KEY #0`, `KEY #1`, …) that this attempt has used.
     keys_used: u64,
-    /// The position of the BEGIN of the open transaction, if this attempt ran that BEGIN and has not stored the token.
+    /// The position of the open transaction's BEGIN, if this attempt ran that BEGIN and has not yet obtained the right
+    /// to commit with `claim_transaction`.
     pub(super) unclaimed_begin: Option<u64>,
     /// Whether an earlier attempt has already committed the open transaction.
     pub(super) is_committed: bool,
@@ -103,7 +105,7 @@ impl KeyedRequest {
         }
     }
 
-    /// Stops the request because its attempts disagree.
+    /// Stops the request because this attempt has diverged from another attempt, e.g. by running different statements.
     pub(super) fn stop_diverged(&mut self) -> Error {
         self.stop(Error::new(FailureKind::Conflict, DIVERGED_MESSAGE))
     }
@@ -114,7 +116,8 @@ impl KeyedRequest {
         self.stop(Error::new(FailureKind::Conflict, text))
     }
 
-    /// Returns the next derived key. It contains a space, so it differs from every key that a client can send.
+    /// Returns the next derived idempotency key, `KEY #n`. It contains a space, so it differs from every key that a
+    /// client can send.
     fn next_key(&self, position: u64) -> IdempotencyKey {
         let key = ClientKey {
             key: format!("{} #{}", self.key.key, self.keys_used),
@@ -162,7 +165,8 @@ impl KeyedRequest {
             OperationResponse::Reply(reply) if is_key_unusable(reply) || is_aborted(reply) => {
                 self.stop_diverged();
             }
-            // A write that never reached the log, e.g. because it timed out, leaves its key to the next write.
+            // Count the key as used only if the write reached the log. Otherwise, e.g. after a timeout, the next write
+            // uses the same key.
             OperationResponse::Reply(reply) if reply.index > 0 => {
                 self.keys_used += 1;
                 self.has_effects = true;
@@ -172,8 +176,11 @@ impl KeyedRequest {
         Ok(served)
     }
 
-    /// Obtains the right to commit `token`, if this attempt began the transaction and has not done so yet. Returns the
-    /// token of another attempt's transaction if that transaction has already committed. Any error stops the request.
+    /// Obtains the exclusive right to commit the transaction `token`, by storing the token under the next derived
+    /// idempotency key. Does nothing unless this attempt began the transaction and has not claimed it yet.
+    ///
+    /// Returns the token of another attempt's transaction if that transaction has already committed. Any error stops
+    /// the request.
     pub(super) async fn claim_transaction(
         &mut self,
         service: &Service,
@@ -190,7 +197,8 @@ impl KeyedRequest {
                     return Err(self.stop_unresolved());
                 }
                 Ok(claimant) if claimant == token => return Ok(None),
-                // A first attempt that finds another attempt's token has been abandoned by its client.
+                // Only a resent attempt may replace another attempt's transaction. If a first attempt finds another
+                // token, its client has already given up on it and resent the request.
                 Ok(claimant) if self.attempt != Attempt::First => claimant,
                 Ok(_) | Err(_) => return Err(self.stop_diverged()),
             };
@@ -206,7 +214,7 @@ impl KeyedRequest {
     pub(super) async fn finish(&mut self, service: &Service, caller: &Caller) -> Result<(), Error> {
         let may_write = caller.identity.has_permission(Permission::Execute);
         if self.stopped_by.is_none() && self.attempt != Attempt::First && may_write {
-            // An error is recorded in `stopped_by`.
+            // Ignore the result, because `store_marker` records any error in `stopped_by`.
             let _ = self.store_marker(service, caller, END_POSITION, String::new()).await;
         }
         match self.stopped_by.take() {
@@ -219,8 +227,8 @@ impl KeyedRequest {
         }
     }
 
-    /// Stores `note` under the next key without changing any data. Returns the note that the key is stored with, which
-    /// differs if another attempt came first. Any error stops the request.
+    /// Stores `note` under the next derived idempotency key without changing any data. Returns the stored note, which
+    /// differs from `note` if another attempt used the key first. Any error stops the request.
     async fn store_marker(
         &mut self,
         service: &Service,

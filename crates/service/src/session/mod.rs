@@ -19,7 +19,8 @@
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
 //! * A TEMP table never vanishes unnoticed. It lasts only until its transaction commits, whereas SQLite would keep it.
 //!   A script that copies a table to a TEMP table, commits, and then drops the original would lose both copies. CREATE
-//!   TEMP is therefore rejected outside a transaction, and so is the first write after a commit has dropped such a table.
+//!   TEMP is therefore rejected outside a transaction, and so is the first write after a commit has dropped such a
+//!   table.
 
 mod keyed;
 mod state;
@@ -45,15 +46,16 @@ const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the
      its last use";
 const TEMP_TABLE_LOST_MESSAGE: &str = "statement not run because a TEMP table was dropped when its transaction ended; move COMMIT after the last use \
      of the table, and drop the table before COMMIT; if you no longer need the table, retry the statement";
-const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
-     statements; send them separately";
+const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that was started with SAVEPOINT, the statements SAVEPOINT, RELEASE and ROLLBACK TO cannot be \
+     combined with other statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
 const COMMITTED_EARLIER_MESSAGE: &str =
     "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
 
-/// A session, together with the service and the client that it uses while one request is being handled.
+/// A client's session for the duration of one request: the session state, together with the service and the caller that
+/// statements run with.
 pub struct Session<'r> {
     service: &'r Service,
     caller: &'r Caller,
@@ -74,7 +76,8 @@ pub enum SqlResponse {
     Rows(ResponseBody),
 }
 
-/// The statements of a request that change the session, each with the position of its SQL string.
+/// The statements of a request that change the session state, each with the index of the request's SQL string that
+/// contains it.
 type SessionChanges = Vec<(usize, StatementKind)>;
 
 impl<'r> Session<'r> {
@@ -90,7 +93,8 @@ impl<'r> Session<'r> {
     }
 
     /// Sets the position of the next statement within a [`KeyedRequest`]. Each call of [`Self::run`] adds one to the
-    /// position. A front end that skips statements must set it, so that a statement's position never varies.
+    /// position. A front end that skips statements must call this method, so that a statement has the same position in
+    /// every attempt.
     pub fn set_position(&mut self, position: u64) {
         if let Some(keyed) = &mut self.keyed {
             keyed.position = position;
@@ -101,9 +105,10 @@ impl<'r> Session<'r> {
     ///
     /// # Errors
     ///
-    /// After an error, the results of the statements must not be sent to the client. Unless [`Error::outcome`] is
-    /// `Rejected`, resending the request with the same key continues it. It also does after [`FailureKind::Failed`],
-    /// which means that the cluster became unavailable between two statements, after some writes were applied.
+    /// After an error, the results of the statements must not be sent to the client. Resending the request with the
+    /// same idempotency key resumes it, unless [`Error::outcome`] is `Rejected`. The request can also be resumed after
+    /// [`FailureKind::Failed`], which means that the cluster became unavailable between two statements, after some
+    /// writes were applied.
     pub async fn finish_keyed_request(&mut self) -> Result<(), Error> {
         match &mut self.keyed {
             Some(keyed) => Box::pin(keyed.finish(self.service, self.caller)).await,
@@ -150,7 +155,8 @@ impl<'r> Session<'r> {
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        // An empty string has no result. Remove such strings, so that results and strings have the same positions.
+        // An empty SQL string produces no result. Remove such strings, so that the n-th result belongs to the n-th
+        // string.
         sql.statements.retain(|statement| !statement.sql.is_empty());
         if sql.db_timeout_us == 0 {
             sql.db_timeout_us = self.state.db_timeout_ms.saturating_mul(1000);
@@ -302,7 +308,8 @@ impl<'r> Session<'r> {
         Ok(changes)
     }
 
-    /// Updates the state after a request, with its counters and with those of its `changes` that succeeded.
+    /// Updates the session state after a request: applies the `changes` whose statements succeeded, and takes over
+    /// counters such as `last_insert_rowid()` from the last result.
     fn record_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
         let results = match response {
             SqlResponse::Reply(reply) if reply.error.as_ref().is_some_and(|error| error.code == REPLY_NOT_KEPT) => None,
@@ -347,7 +354,8 @@ impl<'r> Session<'r> {
         if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
             keyed.is_committed = false;
             keyed.unclaimed_begin = (mode != TransactionMode::Read).then_some(keyed.position);
-            // A first attempt waits until COMMIT, because most transactions do not end in the request that began them.
+            // A resent attempt claims the transaction now. A first attempt delays the claim until COMMIT, because most
+            // transactions do not end in the request that began them, and so never need one.
             if keyed.attempt != Attempt::First
                 && let Some(committed) = keyed.claim_transaction(self.service, self.caller, own).await?
             {
@@ -413,7 +421,8 @@ impl<'r> Session<'r> {
         if let (Some(keyed), Err(FailureKind::TransactionCommitted)) =
             (&mut self.keyed, ran.as_ref().map_err(Error::kind))
         {
-            // Another attempt has reached COMMIT. The remaining statements must not run in autocommit mode.
+            // Another attempt has already committed the transaction. Keep it open in this session, because the
+            // remaining statements must not run in autocommit mode.
             if keyed.attempt == Attempt::First {
                 return Err(keyed.stop_diverged());
             }
@@ -447,7 +456,8 @@ impl<'r> Session<'r> {
                 self.state.end_committed_transaction();
                 return Ok(succeeded(0, None));
             }
-            // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
+            // Resent attempts claim their transaction at BEGIN, so only a first attempt can still need to claim it
+            // here. A first attempt never adopts another attempt's transaction, so the returned token can be ignored.
             keyed.claim_transaction(self.service, self.caller, token).await?;
             keyed.has_effects = true;
         }
@@ -480,8 +490,8 @@ impl<'r> Session<'r> {
         Ok(succeeded(0, None))
     }
 
-    /// Handles COMMIT, ROLLBACK or RELEASE in autocommit mode. Directly after a failed COMMIT, they refer to the
-    /// transaction of that COMMIT: clients send ROLLBACK to clean up, or COMMIT to resolve an unknown outcome.
+    /// Handles COMMIT, ROLLBACK or RELEASE in autocommit mode. Directly after a failed COMMIT, these statements refer
+    /// to the transaction of that COMMIT: clients send ROLLBACK to clean up, or COMMIT to resolve an unknown outcome.
     async fn end_without_transaction(
         &mut self,
         control: Control,

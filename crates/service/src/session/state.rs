@@ -38,11 +38,12 @@ pub struct SessionState {
     /// Whether the open transaction has not received the session's settings yet.
     #[prost(bool, tag = "4")]
     pub(super) has_unsent_settings: bool,
-    /// The transaction that the previous statement failed to commit.
+    /// The token of the transaction whose COMMIT failed, if that COMMIT was the previous statement.
     #[prost(message, optional, tag = "5")]
     pub(super) failed_commit: Option<TransactionToken>,
-    /// Whether the client has been told that the open transaction was aborted. The node that owns the transaction may
-    /// not know, e.g. if the transaction was aborted through the log because that node was unreachable.
+    /// Whether the client has been notified that the open transaction was aborted. The node that owns the transaction
+    /// may still consider it open, e.g. if the transaction was aborted through the log because that node was
+    /// unreachable.
     #[prost(bool, tag = "6")]
     pub(super) is_aborted: bool,
     /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
@@ -51,7 +52,7 @@ pub struct SessionState {
     /// Whether the open transaction has a TEMP table.
     #[prost(bool, tag = "20")]
     pub(super) has_temp_table: bool,
-    /// Whether a commit has dropped a TEMP table, and the client has not been told yet.
+    /// Whether a commit has dropped a TEMP table, and this has not been reported to the client yet.
     #[prost(bool, tag = "21")]
     pub(super) has_lost_temp_table: bool,
     /// The number of times that statements were sent to the open transaction.

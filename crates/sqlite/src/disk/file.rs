@@ -193,8 +193,8 @@ pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> i
     Ok(())
 }
 
-/// Records that an fsync of `path` failed. For the rest of this process, Quorlite's VFS fails every fsync of the file
-/// without attempting it.
+/// Marks `path` as poisoned, which records that an fsync of the file failed. Until the process exits, Quorlite's VFS
+/// fails every fsync of the file without attempting it.
 pub(crate) fn poison(path: &Path) {
     POISONED_FILES.lock().insert(path.to_owned());
     ANY_POISONED.store(true, Ordering::Release);

@@ -50,7 +50,8 @@ impl FileRemover {
         }
         let scratch = deletion_path(dir);
         if scratch != dir && fs::rename(dir, &scratch).is_err() {
-            // The rename fails if an earlier directory with the same name is still being deleted.
+            // The rename fails if an earlier directory with the same name is still being deleted. Fall back to deleting
+            // `dir` immediately.
             return fs::remove_dir_all(dir);
         }
         let thread = thread::Builder::new().name("removal".to_owned());

@@ -111,12 +111,13 @@ pub(crate) fn page_cache_bytes(connection: &Connection) -> usize {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_USED, 0)
 }
 
-/// Returns whether SQLite has written dirty pages to the WAL before a commit since [`reset_spill_count`].
+/// Returns whether the page cache has spilled since the last call to [`reset_spill_count`], i.e. whether SQLite has
+/// written dirty pages to the WAL before their transaction committed.
 pub(crate) fn has_spilled(connection: &Connection) -> bool {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 0) > 0
 }
 
-/// See [`has_spilled`].
+/// Resets the counter of page cache spills that [`has_spilled`] checks.
 pub(crate) fn reset_spill_count(connection: &Connection) {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 1);
 }

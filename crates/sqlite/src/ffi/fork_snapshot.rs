@@ -13,12 +13,12 @@ pub(crate) const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=
 
 /// A read transaction on the replicated database. Its pages serve as the database file of a fork.
 pub(crate) struct ForkSnapshot {
-    /// `None` after the fork has been dropped.
+    /// The connection on which the read transaction is open, or `None` after the fork has been dropped.
     pub(crate) reader: Mutex<Option<CachedConnection>>,
     pub(crate) is_aborted: AtomicBool,
     /// Interrupts the statement that is running in the fork.
     pub(crate) interrupt: Interrupt,
-    /// The applied index of the snapshot.
+    /// The index of the last log entry that had been applied when the snapshot was taken.
     pub(crate) applied_index: u64,
     /// See [`crate::ReplicaState::content_id`].
     pub(crate) content_id: u64,
@@ -27,11 +27,11 @@ pub(crate) struct ForkSnapshot {
 }
 
 /// The error returned when a snapshot page cannot be read. Either the snapshot has been aborted or ended, or the read
-/// failed and a node failure was recorded.
+/// failed. In the second case, the failure has been recorded with `disk::record_failure`.
 pub(crate) struct PageUnavailable;
 
 impl ForkSnapshot {
-    /// Returns the size of the database file.
+    /// Returns the size of the snapshot's database file, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.page_count * self.page_bytes as u64
     }

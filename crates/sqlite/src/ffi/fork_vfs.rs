@@ -40,10 +40,10 @@ pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
 /// forks can be open.
 const WAL_MEMORY_BYTES_MAX: u64 = 1 << 20;
 
-/// A heap-allocated region of the WAL index.
+/// A heap-allocated region of the WAL index, the structure that SQLite normally keeps in the `-shm` file.
 type IndexRegion = [u64; INDEX_REGION_BYTES as usize / size_of::<u64>()];
 
-/// The `pAppData` of the fork VFS for one directory.
+/// The data that the fork VFS of one database directory stores in `sqlite3_vfs.pAppData`.
 struct ForkVfsData {
     path: PathBuf,
     /// The writer's VFS for the same directory.
@@ -58,7 +58,7 @@ struct File {
     state: *mut ForkFileState,
 }
 
-/// State of a fork's files.
+/// The state that a fork's database file and WAL file share.
 struct ForkFileState {
     snapshot: RefCell<Option<Arc<ForkSnapshot>>>,
     /// The WAL index regions. SQLite keeps pointers to them, so they are freed only when the file is closed.
@@ -172,7 +172,7 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
 /// in a transaction. Returns false if the connection is not a fork.
 pub(crate) fn attach_snapshot(connection: &Connection, snapshot: Option<Arc<ForkSnapshot>>) -> bool {
     with_state(connection, |state| {
-        // Invalidating the index header makes SQLite reread the WAL and the database.
+        // Zeroing the header of the WAL index invalidates it, which makes SQLite reread the WAL and the database.
         if let Some(region) = state.index.borrow_mut().first_mut() {
             region.fill(0);
         }
@@ -375,7 +375,7 @@ unsafe extern "C" fn lock_index(_: *mut sqlite3_file, _: c_int, _: c_int, _: c_i
     ffi::SQLITE_OK
 }
 
-/// Does nothing, because only one thread uses the index at a time.
+/// Implements `xShmBarrier` as a no-op, because only one thread uses the WAL index at a time.
 unsafe extern "C" fn barrier(_: *mut sqlite3_file) {}
 
 unsafe extern "C" fn close_wal(file: *mut sqlite3_file) -> c_int {
@@ -500,8 +500,8 @@ impl PrivateWal {
         Ok(())
     }
 
-    /// Records on this thread that `operation` failed on the temporary file that the WAL spills to. Returns `code`
-    /// unchanged.
+    /// Records, as this thread's local failure, that `operation` failed on the temporary file that holds the overflow
+    /// of the WAL. Returns the SQLite result code `code` unchanged.
     fn record_failure(&self, operation: &'static str, error: &io::Error, code: c_int) -> c_int {
         disk::record_failure(LocalFailure {
             operation,

@@ -132,8 +132,9 @@ unsafe extern "C" fn free(memory: *mut c_void) {
     unsafe { ffi::sqlite3_free(memory) }
 }
 
-/// Implements `changes()`. The writer resets SQLite's own counter to 0 before each statement that calls this function.
-/// If that counter is still 0, the function returns the replicated counter instead.
+/// Implements `changes()` so that it returns the same value on every node. The writer resets SQLite's own counter to 0
+/// before each statement that calls this function. If that counter is still 0, the function returns the replicated
+/// counter in [`CallbackState`] instead.
 unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
     // SAFETY: this callback is registered with `register_function`, as `callback_state` requires.
     unsafe {
@@ -441,7 +442,8 @@ unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
         let Some(replacement) = value_text(*values.add(2)) else {
             return;
         };
-        // SQLite's length limit counts the terminating NUL of the input, but not of the result.
+        // As in SQLite's `replace()`, the input must fit within the length limit including its terminating NUL, while
+        // the result must fit only without the NUL.
         let limit = value_length_max(call);
         let fits = value.len() < limit;
         let length = if fits {
@@ -458,7 +460,7 @@ unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
 
 /// Returns the 1-based byte position of the first occurrence of `pattern` in `value`, or 0 if there is none.
 ///
-/// Here and in the functions below, `pattern` must not be empty.
+/// `pattern` must not be empty. The same applies to [`char_position`], [`replaced_length`] and [`replace_bytes`].
 fn byte_position(value: &[u8], pattern: &[u8]) -> usize {
     memmem::find(value, pattern).map_or(0, |at| at + 1)
 }

@@ -66,8 +66,8 @@ pub(crate) fn install_preupdate_hook(connection: &Connection, context: &Callback
     unsafe { ffi::sqlite3_preupdate_hook(connection.handle(), hook, data) };
 }
 
-/// Calls `commit`, which runs COMMIT on `connection`. SQLite calls `hook` after the virtual tables have made their final
-/// changes, and before it writes the commit to the WAL. `hook` must not use the connection.
+/// Calls `commit`, which runs COMMIT on `connection`. SQLite calls `hook` after the virtual tables have made their
+/// final changes, and before it writes the commit to the WAL. `hook` must not use the connection.
 pub(crate) fn with_commit_hook<H: FnOnce(), T>(connection: &Connection, hook: H, commit: impl FnOnce() -> T) -> T {
     unsafe extern "C" fn on_commit<H: FnOnce()>(data: *mut c_void) -> c_int {
         // SAFETY: `data` points to the hook of the running `with_commit_hook` call.
@@ -85,7 +85,7 @@ pub(crate) fn with_commit_hook<H: FnOnce(), T>(connection: &Connection, hook: H,
     }
     let mut hook = Some(hook);
     let _guard = RemoveOnDrop(connection);
-    // SAFETY: the handle is alive, and the guard removes the hook before `hook` is dropped.
+    // SAFETY: the handle is alive, and `RemoveOnDrop` unregisters the commit hook before `hook` is dropped.
     unsafe { ffi::sqlite3_commit_hook(connection.handle(), Some(on_commit::<H>), (&raw mut hook).cast()) };
     commit()
 }

@@ -1,4 +1,5 @@
-//! Reports SQLite's savepoints and partial rollbacks to change capture.
+//! Reports SQLite's savepoints and partial rollbacks to the code that captures row changes, so that changes that were
+//! rolled back can be discarded.
 //!
 //! SQLite has no hook for the rollback of a statement or a savepoint, but it notifies every virtual table that has been
 //! written in the current transaction. This module provides an empty virtual table for that purpose. After the writer
@@ -78,7 +79,8 @@ unsafe extern "C" fn disconnect(table: *mut ffi::sqlite3_vtab) -> c_int {
     ffi::SQLITE_OK
 }
 
-/// Fails to prepare any statement that reads the table, so that the module needs no cursor methods.
+/// Implements `xBestIndex` by returning an error. A statement that reads the table therefore cannot be prepared, and
+/// the module needs no cursor methods.
 extern "C" fn reject_scan(_: *mut ffi::sqlite3_vtab, _: *mut ffi::sqlite3_index_info) -> c_int {
     ffi::SQLITE_AUTH
 }

@@ -43,8 +43,9 @@ const CACHED_SQL_BYTES_MAX: usize = 16 * 1024;
 /// Maximum memory for a cached statement. Short SQL can compile to a large program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
-/// Bytes that an ordinary connection uses at most for its parsed schema and prepared statements. Only usage beyond this
-/// allowance reduces the memory limit of a write, or gets a connection closed.
+/// Memory allowance for a connection's parsed schema and prepared statements. An ordinary connection stays within this
+/// allowance. Any usage beyond it is subtracted from the memory limit of a write, and can cause the connection to be
+/// closed when memory is low.
 const MEMORY_ALLOWANCE_BYTES: usize = 1 << 20;
 
 /// A connection's memory usage is measured again once it may have changed by more than this many bytes.
@@ -54,13 +55,14 @@ const REMEASURE_THRESHOLD_BYTES: u64 = 256 * 1024;
 pub struct CachedConnection {
     // Declared before `connection`, so that the statements are finalized before the connection closes.
     cache: RefCell<LruCache<RawStatement>>,
-    /// The prepared BEGIN, COMMIT and `PRAGMA schema_version` statements. They are kept outside the cache, so that a user statement with the
-    /// same SQL cannot reuse them and thereby skip authorization.
+    /// The prepared BEGIN, COMMIT and `PRAGMA schema_version` statements. They are kept outside the cache, so that a
+    /// user statement with the same SQL cannot reuse them and thereby skip authorization.
     control_statements: RefCell<ControlStatements>,
     connection: Connection,
     /// The last measured memory usage of the schema and statements, minus [`MEMORY_ALLOWANCE_BYTES`].
     retained: Cell<usize>,
-    /// Covers the schema, the statements and the page cache, as last measured.
+    /// This connection's reservation in the node's memory budget. It covers the last measured size of the schema, the
+    /// statements and the page cache.
     reservation: RefCell<Reservation>,
     /// Upper estimate of how much the memory usage has changed since the last measurement.
     unmeasured_bytes: Cell<u64>,
@@ -119,7 +121,8 @@ impl CachedConnection {
         }
     }
 
-    /// Counts the memory that outlives a query toward [`Share::Caches`]. Call this just before `memory_scope` ends.
+    /// Charges the memory that the connection keeps after a query, such as its parsed schema and page cache, to
+    /// [`Share::Caches`]. Call this just before `memory_scope` ends.
     pub(crate) fn reserve_retained_memory(&self, memory_scope: &MemoryScope) {
         self.add_unmeasured_bytes(memory_scope.used().unsigned_abs());
         self.retained_bytes();
@@ -213,7 +216,8 @@ impl CachedConnection {
         }
     }
 
-    /// Reads the schema version from the database, which starts the snapshot of an open transaction.
+    /// Reads the schema version from the database. If this is the first read after `BEGIN`, it also makes SQLite take
+    /// the transaction's snapshot.
     pub(crate) fn schema_version(&self) -> Result<i32, SqlError> {
         let statement = &mut self.control_statements.borrow_mut().schema_version;
         if statement.is_none() {
@@ -377,11 +381,14 @@ impl CachedStatement<'_> {
         self.raw.as_ref().map_or(ptr::null_mut(), RawStatement::pointer)
     }
 
-    #[expect(clippy::expect_used, reason = "only drop takes the statement out")]
+    #[expect(
+        clippy::expect_used,
+        reason = "only `drop` takes the raw statement out of its `Option`"
+    )]
     fn raw_mut(&mut self) -> &mut RawStatement {
         self.raw
             .as_mut()
-            .expect("the raw statement should be present until drop")
+            .expect("the raw statement should be present until its `CachedStatement` is dropped")
     }
 }
 
@@ -500,7 +507,7 @@ impl<'a> Execution<'a> {
         self.raw.columns()
     }
 
-    /// Returns the total length of the column names and types, without copying them.
+    /// Returns the total length of the column names and types in bytes, without copying them.
     pub fn columns_bytes(&self) -> usize {
         let pointer = self.raw.pointer();
         // SAFETY: the statement is alive, and each string is measured before the next call.

@@ -44,13 +44,13 @@ pub(crate) enum VfsClock {
     Wall,
 }
 
-/// The `pAppData` of a registered VFS: its directory and clock.
+/// The directory and clock of a registered VFS, which it stores in `sqlite3_vfs.pAppData`.
 struct VfsDirectory {
     path: PathBuf,
     clock: VfsClock,
 }
 
-/// The unix VFS.
+/// A pointer to SQLite's built-in `unix` VFS, which Quorlite's VFS wraps.
 struct UnixVfs(*mut ffi::sqlite3_vfs);
 
 // SAFETY: a registered VFS is immutable and lives until the process ends.

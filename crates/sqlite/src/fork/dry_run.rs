@@ -45,7 +45,8 @@ impl Fork {
                 AttemptOutcome::RolledBack(retry_state) => retry_state,
                 AttemptOutcome::NeedsSavepoints => unreachable!("every statement already ran in a savepoint"),
             };
-            // A statement such as INSERT OR ROLLBACK has ended the transaction. Like the writer, start over without it.
+            // A statement such as INSERT OR ROLLBACK has rolled back the transaction. As the writer does, run the
+            // request again from the start, and skip that statement.
             engine.apply_settings(settings)?;
             engine.run_internal("BEGIN")?;
             engine.reload_schema(StatementFlags::SCHEMA)?;

@@ -465,7 +465,7 @@ fn pooled_fork_uses_the_current_statistics() {
     assert_eq!(db.begin_transaction().run(claim), "[1]");
     db.apply_write("analyze job;");
     assert_eq!(db.begin_transaction().run(claim), "[3]");
-    // Statistics that a fork changed must not outlast its rollback.
+    // When a fork modifies the query planner statistics and rolls back, the next fork must not see the modified values.
     let invert = "DELETE FROM sqlite_stat4; UPDATE sqlite_stat1 SET stat=iif(idx='by_queue', '200 1 1', '200 200 1')";
     assert_eq!(db.begin_transaction().run(&format!("{invert}; {claim}")), "[1]");
     assert_eq!(db.begin_transaction().run(claim), "[3]");

@@ -136,7 +136,8 @@ pub(crate) struct ReadAuthorizer {
     state: Mutex<AuthorizerState>,
     /// The tables and views that may be read. If this has not been set, reads are not restricted to a list of tables.
     tables: OnceLock<Arc<[String]>>,
-    /// The ordinary tables that statements may be forbidden to open, and the virtual tables in `tables`.
+    /// Identifies tables in a statement's bytecode. Covers the ordinary tables to which access may be denied, and the
+    /// virtual tables that are listed in `tables`.
     table_names: Mutex<TableNames>,
 }
 
@@ -337,7 +338,8 @@ impl ReadAuthorizer {
                     // application tables could be run by a client that may not read them.
                     statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
                 }
-                // SQLite ignores this PRAGMA inside a transaction, and every read runs in one.
+                // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
+                // apply the setting through the C API instead.
                 if let Some(is_on) = state.foreign_keys {
                     let set =
                         (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
@@ -358,7 +360,8 @@ impl ReadAuthorizer {
         }
     }
 
-    /// Authorizes the tables that a newly prepared statement reads without SQLite reporting it to the authorizer.
+    /// Checks access to the tables that the bytecode of a newly prepared statement opens. This catches reads that
+    /// SQLite does not report to the authorizer, such as the columns compared by `JOIN ... USING`.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let table_names = self.table_names.lock();
         if self.tables.get().is_none() && !table_names.may_hide_tables(sql) {
@@ -438,7 +441,8 @@ impl AuthorizerState {
         }
         if let Some(name) = pragma_name(action) {
             self.checks_integrity |= sql::is_one_of(name, &["integrity_check", "quick_check"]);
-            // An integrity check honors `ignore_check_constraints`.
+            // An integrity check counts as using settings, because its result depends on `PRAGMA
+            // ignore_check_constraints`.
             self.uses_settings |= self.checks_integrity || sql::Setting::from_name(name).is_some();
         }
         match action {

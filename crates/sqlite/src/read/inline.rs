@@ -41,8 +41,8 @@ const QUANTUM_PROGRESS_CALLS: u32 = 4;
 /// Time limit for an inline query. A query that has to read pages from disk can reach this limit before the step limit.
 const QUANTUM_TIME: Duration = Duration::from_millis(1);
 
-/// Maximum number of VM steps for a statement to be profiled as short. This is half of the step limit for an inline
-/// query, so that the next run is likely to stay within that limit.
+/// Maximum number of VM steps that a statement may take and still be profiled as short. This is half of the step limit
+/// for an inline query, so that the next run is likely to stay within that limit.
 const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as u32 / 2;
 
 /// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which

@@ -27,9 +27,9 @@ pub struct QueryCancelToken {
 pub(crate) enum InterruptReason {
     /// [`QueryCancelToken::cancel`] was called.
     Cancelled,
-    /// The deadline has passed.
+    /// The query's deadline has passed.
     Deadline,
-    /// The snapshot has reached its maximum age.
+    /// The query has kept its database snapshot open for longer than the maximum time.
     SnapshotTooOld,
     /// An inline query has exceeded its step or time budget (see [`StepQuantum`]).
     StepQuantum,
@@ -142,7 +142,7 @@ impl QueryMonitor {
         self.check_with(&*self.clock)
     }
 
-    /// Like [`Self::check`], for a caller that has just read the clock.
+    /// Like [`Self::check`], but uses `now` instead of reading the clock.
     pub(super) fn check_at(&self, now: Instant) -> Option<InterruptReason> {
         self.check_with(&|| now)
     }

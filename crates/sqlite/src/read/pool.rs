@@ -11,7 +11,8 @@
 //! ```
 //!
 //! Invariants:
-//! * A lease that is acquired after [`ReaderPool::switch`] has returned reads the new database (D8).
+//!
+//! * A lease that is acquired after [`ReaderPool::switch`] has returned reads the new database (invariant D8).
 //! * A reader with modified settings or an open transaction is closed instead of being reused.
 
 use std::ops::{Deref, DerefMut};
@@ -38,8 +39,9 @@ mod tests;
 /// Limits on the number of readers and the duration of their queries.
 #[derive(Clone, Copy, Debug)]
 pub struct ReaderPoolOptions {
-    /// Maximum number of open connections, or 0 for no limit. Further queries wait. Inline queries do not count: they
-    /// have separate connections, one for each thread that runs them.
+    /// Maximum number of open connections, or 0 for no limit. When all connections are in use, further queries wait.
+    /// The limit does not include inline queries (short queries that run on the calling thread), which have separate
+    /// connections, one for each thread that runs them.
     pub connections_max: usize,
     /// Maximum number of idle connections to keep. Each has its own page cache.
     pub idle_max: usize,
@@ -133,7 +135,8 @@ impl ReaderPool {
         if let Some(reader) = pool.take_idle(wait.min(self.options.wait_max))? {
             return Ok(ReaderLease::new(reader, pool));
         }
-        // With a very large schema, the copies of the schema limit the number of readers.
+        // Each connection keeps its own parsed copy of the schema, so with a very large schema, the memory budget for
+        // caches limits the number of readers.
         let is_full = accounting::are_caches_full() && pool.state.lock().open > 1;
         match self.open_reader(&pool) {
             Ok(reader) if is_full && reader.cached_connection.is_large() => {
@@ -384,7 +387,7 @@ impl ReaderLease {
 impl Deref for ReaderLease {
     type Target = Reader;
 
-    #[expect(clippy::expect_used, reason = "only drop takes the reader out")]
+    #[expect(clippy::expect_used, reason = "only `drop` takes the reader out of its `Option`")]
     fn deref(&self) -> &Reader {
         self.reader
             .as_ref()
@@ -393,7 +396,7 @@ impl Deref for ReaderLease {
 }
 
 impl DerefMut for ReaderLease {
-    #[expect(clippy::expect_used, reason = "only drop takes the reader out")]
+    #[expect(clippy::expect_used, reason = "only `drop` takes the reader out of its `Option`")]
     fn deref_mut(&mut self) -> &mut Reader {
         self.reader
             .as_mut()

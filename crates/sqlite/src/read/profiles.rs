@@ -21,9 +21,9 @@ pub(super) enum CostProfile {
     Seen,
     /// The statement's last run took at most `inline::SHORT_STEPS_MAX` steps.
     Short,
-    /// The statement's last run took more steps, or could not be completed inline.
+    /// The statement's last run took more than `inline::SHORT_STEPS_MAX` steps, or could not be completed inline.
     Long,
-    /// A single step may take unbounded time.
+    /// The statement never runs inline, because a single VM step may take unbounded time.
     Unbounded,
 }
 

@@ -70,7 +70,8 @@ const WRITE_IN_QUERY_MESSAGE: &str = "attempt to change database via query opera
 /// Error message for a PRAGMA that clients may not use.
 const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 
-/// Error message for a statement that exceeded `db_timeout`.
+/// Error message for a statement that is still running at [`QueryOptions::deadline`], which the client sets with
+/// `db_timeout`.
 const QUERY_TIMEOUT_MESSAGE: &str = "query timeout";
 
 /// Error message for a query that ran out of disk space, memory or file descriptors.
@@ -92,7 +93,7 @@ pub struct Reader {
     busy_timeout: Duration,
     /// Maximum time to keep a snapshot open.
     age_max: Duration,
-    /// The counters of the session whose query is running.
+    /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` for the session whose query is running.
     counters: Arc<Mutex<SessionCounters>>,
     /// The session whose query is running.
     session: SessionContext,
@@ -108,7 +109,8 @@ pub struct QueryOptions {
     pub transaction: bool,
     /// Whether to report the source table of each result column in [`Columns::tables`].
     pub qualify_columns: bool,
-    /// After this time, running and subsequent statements fail with `query timeout`.
+    /// The query's deadline. Once it has passed, the running statement and all later statements fail with `query
+    /// timeout`.
     pub deadline: Option<Instant>,
     /// If true, only the first statement of each SQL string runs, and the rest of the string is ignored.
     pub first_only: bool,
@@ -123,7 +125,7 @@ pub struct QueryOptions {
 /// Why execution of a SQL string stopped early.
 enum StopReason {
     Statement(SqlError),
-    /// This module rejected the statement.
+    /// Quorlite rejected the statement, rather than SQLite.
     Rejected(SqlError),
     Interrupted(InterruptReason),
     /// The sink does not accept any more output.
@@ -208,7 +210,8 @@ impl Reader {
         self.release_snapshot()?;
         self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
         if let Some(tables) = &options.tables {
-            // SQLite calls the authorizer only while preparing, so reload the schema to clear the statement cache.
+            // Cached statements were authorized without this restriction, because SQLite calls the authorizer only when
+            // it prepares a statement. Force a schema reload, which clears the statement cache.
             self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
         }
@@ -275,7 +278,8 @@ impl Reader {
             self.run_control(ControlStatement::Begin)?;
         }
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
-            // Without a transaction, each SQL string gets a new snapshot and therefore a new age limit.
+            // Without a transaction, each SQL string gets a new snapshot, so restart the timer that limits the
+            // snapshot's age.
             if !options.transaction {
                 self.begin_monitoring(options, cancel);
             }
@@ -323,14 +327,15 @@ impl Reader {
         Ok(())
     }
 
-    /// Applies the part of a session that can affect a query.
+    /// Applies the session state that can affect an ordinary query: the counters and `PRAGMA case_sensitive_like`.
     fn apply_session(&mut self, session: &SessionContext) -> Result<(), Error> {
         self.session = *session;
         *self.counters.lock() = session.counters;
         let is_case_sensitive = session.setting(Setting::CaseSensitiveLike.bit()).unwrap_or_default();
         if self.is_like_case_sensitive != is_case_sensitive {
-            // The PRAGMA permanently replaces LIKE with a function that is not allowed in an index, even if it is turned
-            // off again. The connection could then fail to parse the schema.
+            // Do not reuse this connection. `PRAGMA case_sensitive_like` permanently replaces LIKE with a function that
+            // is not allowed in an index, even if the PRAGMA is turned off again. The connection could then fail to
+            // parse a schema that has such an index.
             self.authorizer.taint();
             let pragma = format!("PRAGMA case_sensitive_like={is_case_sensitive}");
             let result = self.authorizer.bypass(|| self.connection().execute_batch(&pragma));
@@ -340,14 +345,15 @@ impl Reader {
         Ok(())
     }
 
-    /// Applies the session's other settings, which only PRAGMAs can observe. This is not done for every query, because
-    /// changing a setting invalidates all prepared statements.
+    /// Applies the session's settings other than `case_sensitive_like`. In a query, only PRAGMAs can observe them. They
+    /// are not applied for every query, because changing a setting invalidates all prepared statements.
     fn apply_pragma_settings(&self) -> rusqlite::Result<()> {
         for setting in Setting::ALL {
             let is_on = self.session.setting(setting.bit()).unwrap_or_default();
             match setting {
                 Setting::CaseSensitiveLike => {}
-                // SQLite ignores this PRAGMA inside a transaction, and every read runs in one.
+                // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
+                // apply the setting through the C API instead.
                 Setting::ForeignKeys => {
                     (self.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
                 }
@@ -405,7 +411,8 @@ impl Reader {
     ) -> Result<(), StopReason> {
         let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
         let _transaction = self.begin_read()?;
-        // A schema change discards the cost profiles, so the statement may no longer be short.
+        // Taking the snapshot may have revealed a schema change, which discards the cost profiles. Check again that the
+        // statement is known to be short.
         if self.monitor.is_inline() && !self.statement_profiles.is_short(&statement.sql) {
             return Err(StopReason::Interrupted(InterruptReason::StepQuantum));
         }
@@ -507,7 +514,8 @@ impl Reader {
         }
         let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
         if prepared.as_ref().is_ok_and(|prepared| prepared.uses_settings) && !self.has_changed_settings.get() {
-            // A PRAGMA is evaluated while it is prepared, so it has to be prepared again.
+            // The statement depends on the session's settings, which have not been applied yet. SQLite evaluates a
+            // PRAGMA while preparing it, so apply the settings and then prepare the statement again.
             drop(prepared);
             self.authorizer
                 .bypass(|| self.apply_pragma_settings())
@@ -517,8 +525,9 @@ impl Reader {
         }
         if prepared.as_ref().is_ok_and(|prepared| prepared.checks_integrity) {
             drop(prepared);
-            // FTS5 would compare the table with the index structure that it cached during an earlier query, and report
-            // a false mismatch. Resetting the schema disconnects all virtual tables.
+            // In an integrity check, FTS5 would compare the table with the index structure that it cached during an
+            // earlier query, and report a false mismatch. Reset the schema, which disconnects all virtual tables and
+            // discards that cache.
             self.schema_version.set(None);
             let reset = || self.connection().execute_batch("PRAGMA writable_schema=RESET");
             self.authorizer.bypass(reset).map_err(to_sql_error)?;
@@ -572,8 +581,11 @@ impl Reader {
     }
 }
 
-/// Replaces `last_insert_rowid()`, `changes()` and `total_changes()` with functions that report the returned counters.
-/// The connection's own counters are meaningless, because many sessions share it and none of them writes through it.
+/// Overrides `last_insert_rowid()`, `changes()` and `total_changes()` so that they read from a shared
+/// [`SessionCounters`], and returns that value for the caller to update.
+///
+/// The connection's own counters are meaningless, because many sessions share the connection and none of them writes
+/// through it.
 fn install_counter_functions(connection: &Connection) -> Result<Arc<Mutex<SessionCounters>>, Error> {
     let counters = Arc::<Mutex<SessionCounters>>::default();
     let install = |name: &str, read: fn(&SessionCounters) -> i64| {

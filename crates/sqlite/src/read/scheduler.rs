@@ -176,8 +176,8 @@ impl QueryScheduler {
         }
     }
 
-    /// Starts the next waiting query, even if that exceeds `running_max`, if `waiting` has not been started and no
-    /// other query has started for [`STALL_TIMEOUT`].
+    /// Starts the next waiting query if the scheduler has stalled, even if that exceeds `running_max`. The scheduler
+    /// has stalled if `waiting` is still waiting and no query has started for [`STALL_TIMEOUT`].
     fn start_if_stalled(&self, waiting: &WaitingThread) {
         let mut state = self.state.lock();
         let now = (self.clock)();
@@ -278,8 +278,8 @@ pub enum BackgroundWork {
     /// Database transfers between nodes. Gets a tenth of the CPU share of a thread that serves requests or applies
     /// entries.
     Transfer,
-    /// Work that can wait. Gets almost no CPU time unless a CPU is otherwise idle, so the thread may be starved for
-    /// long periods.
+    /// Work that is not urgent. Gets almost no CPU time unless a CPU is otherwise idle, so the thread may be starved
+    /// for long periods.
     Idle,
 }
 
@@ -288,8 +288,8 @@ thread_local! {
     static IS_PRIORITY_LOWERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Permanently lowers the priority of the calling thread, which must not belong to a shared pool. Raising it again would
-/// require privileges. Only the first call on each thread has an effect.
+/// Permanently lowers the priority of the calling thread, which must not belong to a shared pool. Raising it again
+/// would require privileges. Only the first call on each thread has an effect.
 ///
 /// This gives precedence to the threads that serve requests and apply log entries. When the CPUs are busy, long-running
 /// work would otherwise delay each request by an OS time slice. Such a slice lasts several milliseconds, whereas a

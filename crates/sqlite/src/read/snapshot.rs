@@ -151,8 +151,8 @@ impl SnapshotGuard {
             .is_some_and(|half_expired_at| self.monitor.now() >= half_expired_at)
     }
 
-    /// Fills `buffer` directly from the database file. Returns `false` if the read was incomplete; reading through
-    /// SQLite then yields the data or the error.
+    /// Fills `buffer` directly from the database file. Returns `false` if the read was incomplete. The caller should
+    /// then read the pages through SQLite, which returns either the data or a proper error.
     pub(crate) fn read_file(&self, offset: u64, buffer: &mut [u8]) -> bool {
         // An error inside SQLite may have ended the transaction, in which case the file may no longer match the
         // snapshot.

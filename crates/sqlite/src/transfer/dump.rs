@@ -388,7 +388,8 @@ impl DumpWriter<'_> {
     /// Writes an expression for `text` on a single line, e.g. `replace('a\nb','\n',char(10))`.
     fn write_text(&mut self, text: &[u8]) -> Result<(), DumpError> {
         let line_breaks = LINE_BREAK_ESCAPES.iter().filter(|(byte, _)| text.contains(byte));
-        // replace() cannot distinguish an escape sequence from the same two characters in the original text.
+        // Escaping is possible only if the text does not already contain an escape sequence, such as a backslash
+        // followed by `n`. Otherwise, `replace()` would turn that sequence into a line break too.
         let is_escapable = |text: &str| line_breaks.clone().all(|(_, escape)| !text.contains(escape));
         if text.contains(&0) || !str::from_utf8(text).is_ok_and(is_escapable) {
             self.push(b"CAST(")?;

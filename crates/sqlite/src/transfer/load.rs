@@ -54,7 +54,7 @@ const SELECT_INTERNAL_REFERENCE: &str = "SELECT s.name FROM sqlite_schema AS s, 
                               WHERE s.type='table' AND f.\"table\" LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                               AND s.name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' LIMIT 1";
 
-/// A hint on how to repair a corrupt file.
+/// Repair instructions that are appended to the error message for a corrupt file.
 const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes; if that fails, run `sqlite3 FILE .recover | sqlite3 \
      NEW_FILE` to salvage the readable data";
 
@@ -191,7 +191,9 @@ pub fn validate(
         )));
     }
     if let Some(view) = complexity::find_too_deep_view(&connection).map_err(classify_error)? {
-        return Err(Error::InvalidDatabase(format!("view {view} is nested too deeply")));
+        return Err(Error::InvalidDatabase(format!(
+            "view {view} is nested too deeply; reduce the number of nested views"
+        )));
     }
     // Reject a table that contains the maximum rowid. SQLite picks new rowids at random for such a table, which would
     // make replicas diverge (invariant D3).
@@ -202,7 +204,8 @@ pub fn validate(
         );
         if query_text(&connection, &max_rowid_query)?.is_some() {
             return Err(Error::InvalidDatabase(format!(
-                "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random",
+                "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random; change the \
+                 rowid of that row or delete the row",
                 i64::MAX
             )));
         }
@@ -271,7 +274,8 @@ pub(crate) fn adopt(
         let synced = disk::sync_file(&file).map_err(Error::io(format!("fsync {}", file.display())));
         synced.map_err(Error::into_fatal)?;
     }
-    // The internal tables exist only in the WAL, so the file must never be opened without those frames.
+    // The internal tables exist only in the WAL. Raise the WAL floor, so that startup rejects the file if any of those
+    // frames are lost.
     wal::raise_floor_to_end(path)
 }
 
@@ -347,7 +351,7 @@ fn set_journal_mode(path: &Path, journal: JournalMode) -> Result<(), Error> {
         .map_err(Error::io(format!("write {}", path.display())))
 }
 
-/// Returns the first column of the first row, as text.
+/// Runs `sql` and returns the first column of its first row as text, or `None` if there are no rows.
 fn query_text(connection: &Connection, sql: &str) -> Result<Option<String>, Error> {
     let row = connection.prepare(sql).and_then(|mut statement| {
         let mut rows = statement.query([])?;

@@ -1,4 +1,5 @@
-//! Staging files, which collect the chunks of a load as they are applied, and the system table that records their sizes.
+//! Staging files, which collect the chunks of a load as they are applied, and the system table that records their
+//! sizes.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -66,8 +67,8 @@ impl DatabaseWriter {
     }
 }
 
-/// The number of existing [`LoadFileGuard`]s for each load staging file. This is the number of handles to the file that
-/// are open outside the applier, the component that applies log entries.
+/// The number of [`LoadFileGuard`]s that exist for each staging file, by path. Each guard represents a handle to the
+/// file that is open outside the applier, the component that applies log entries.
 static OPEN_COUNTS: Mutex<BTreeMap<PathBuf, usize>> = Mutex::new(BTreeMap::new());
 
 /// Marks a load staging file as in use until this guard is dropped, so that the file is copied instead of hard-linked

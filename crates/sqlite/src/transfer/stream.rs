@@ -171,7 +171,8 @@ impl DatabaseStream {
     ) -> Result<Self, Error> {
         let page_size = strip::query_number(snapshot_guard.connection(), "PRAGMA page_size")?;
         let indirect_pages = snapshot_guard.pages_in_wal().map(|mut indirect_pages| {
-            // Page 1 needs its journal mode patched, and the lock byte page must read as zeros.
+            // Always read these two pages through SQLite. The journal mode must be patched in page 1, and the page at
+            // `LOCK_BYTE_OFFSET` must be sent as zeros.
             indirect_pages.extend([1, (LOCK_BYTE_OFFSET / page_size) as u32 + 1]);
             indirect_pages.extend(stripped.iter().flat_map(StrippedPages::changed_pages));
             indirect_pages.sort_unstable();
@@ -327,8 +328,8 @@ impl DatabaseStream {
             .progress_handler(STEPS_PER_CANCEL_CHECK, Some(move || token.is_cancelled()))
             .map_err(Error::sqlite("install the progress handler"))?;
         let vacuum_result = connection.execute("VACUUM INTO ?1", [vacuumed.to_string_lossy()]);
-        // Wrap the output in a `TemporaryFile` before any early return, so that the partial output of a canceled VACUUM
-        // is also deleted incrementally.
+        // Wrap the output in a `TemporaryFile` before any early return. A `TemporaryFile` frees its disk space
+        // gradually, which should also apply to the partial output of a canceled VACUUM.
         let rebuilt = File::options()
             .read(true)
             .write(true)
@@ -375,7 +376,10 @@ impl DatabaseStream {
                     .map_err(Error::io("read the temporary copy of a database snapshot"))?,
                 StreamSource::Drained => 0,
             };
-            assert!(read > 0, "snapshot ended before its expected length");
+            assert!(
+                read > 0,
+                "the snapshot should contain data up to the stream's total length"
+            );
             self.offset += read as u64;
             filled += read;
         }
@@ -476,7 +480,11 @@ impl PageReader {
             &mut self.page,
         )
         .map_err(|error| self.snapshot_guard.convert_error(error))?;
-        assert_eq!(self.page.len(), self.page_size, "all pages must have the same size");
+        assert_eq!(
+            self.page.len(),
+            self.page_size,
+            "a page read from the snapshot should be exactly one page size long"
+        );
         if number == 1 {
             self.page[FORMAT_VERSIONS_OFFSET..FORMAT_VERSIONS_OFFSET + 2].copy_from_slice(&self.journal.versions());
         }
@@ -494,7 +502,8 @@ pub struct DatabaseReceiver {
     hasher: Xxh3,
 }
 
-/// The sender's description of a stream, which the receiver verifies.
+/// The digest and log position that the sender reports for a stream. The receiver verifies the received database
+/// against them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamSummary {
     /// The sender's [`DatabaseStream::digest`].

@@ -214,5 +214,7 @@ pub(crate) fn query_number(connection: &Connection, sql: &str) -> Result<u64, Er
     connection
         .query_row(sql, [], |row| row.get::<_, i64>(0))
         .map(|number| number as u64)
-        .map_err(Error::sqlite("query the database's page layout"))
+        .map_err(Error::sqlite(
+            "read the database's page size, page count or auto_vacuum mode",
+        ))
 }

@@ -47,7 +47,8 @@ const UNSUPPORTED_KEYWORDS: [&str; 4] = ["PRIMARY", "UNIQUE", "GENERATED", "AS"]
 /// Keywords that start a table constraint instead of a column definition.
 const TABLE_CONSTRAINT_KEYWORDS: [&str; 5] = ["CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"];
 
-/// The table name under which the new definition is prepared, to test whether the definition parses.
+/// A placeholder table name. The new table definition is first prepared under this name, to test whether SQLite can
+/// parse it.
 const TRIAL_TABLE_NAME: &str = "quorlite_altered";
 
 const UNSUPPORTED_COLUMN_MESSAGE: &str = "ALTER COLUMN cannot change a column that is or would become PRIMARY KEY, UNIQUE or GENERATED; create a new \
@@ -487,7 +488,7 @@ fn has_unsupported_keyword(definition: &str) -> bool {
 /// The byte ranges of the items in a comma-separated list.
 struct ListItems {
     items: Vec<Range<usize>>,
-    /// Where the list ends: at a closing parenthesis, after a semicolon, or at the end of the text.
+    /// The byte offset at which the list ends: at a closing parenthesis, after a semicolon, or at the end of the text.
     end: usize,
 }
 

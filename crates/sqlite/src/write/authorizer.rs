@@ -67,7 +67,8 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
     }
 }
 
-/// Authorizes the reads that were found in a statement's bytecode. Returns the reason if one is denied.
+/// Authorizes reading the tables that a statement's bytecode opens, including tables that SQLite does not report to the
+/// authorizer callback. Returns the error message if access to a table is denied.
 pub(super) fn authorize_opened_tables(
     context: &WriterContext,
     opened: &OpenedTables,
@@ -75,7 +76,8 @@ pub(super) fn authorize_opened_tables(
 ) -> Result<(), &'static str> {
     if opened.reads_root_pages {
         context.add_flags(StatementFlags::NODE_LOCAL);
-        // VACUUM and DROP read root pages for their own purposes, and cannot store them in a user's table.
+        // VACUUM and schema statements such as DROP read `sqlite_schema.rootpage` internally. That is allowed, because
+        // they cannot store the value in a user's table.
         if is_write && !context.has_flags(StatementFlags::UNSPLITTABLE_DDL) && !context.is_vacuuming.load(Relaxed) {
             return Err(ROOT_PAGE_MESSAGE);
         }
@@ -121,7 +123,8 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             pragma_value,
         } => return authorize_pragma(context, pragma_name, pragma_value),
         AuthAction::DropTable { table_name } => return Ok(authorize_drop_table(context, table_name)),
-        // VACUUM attaches an unnamed database and begins its own transaction.
+        // Allow the actions that VACUUM performs internally: it attaches an unnamed database and begins its own
+        // transaction.
         AuthAction::Attach { filename: "" } | AuthAction::Transaction { .. } if is_vacuuming => {}
         AuthAction::Transaction { operation } => return Ok(authorize_transaction(context, operation)),
         AuthAction::Savepoint { .. } => authorize_savepoint(context, &request.action)?,
@@ -134,11 +137,13 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
     Ok(Authorization::Allow)
 }
 
-/// Returns the flags of an action that changes the schema, or `None` for DROP TABLE and any other action.
+/// Authorizes an action that changes the schema, and returns its flags. Returns `None` for DROP TABLE, which
+/// [`authorize_drop_table`] handles, and for actions that do not change the schema.
 fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<StatementFlags>, &'static str> {
     let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
     let is_temp = match request.action {
-        // For DROP COLUMN, SQLite passes the name of the column in place of the database.
+        // For DROP COLUMN, SQLite puts the column name in `request.database_name`, so take the database name from the
+        // action instead.
         AuthAction::AlterTable { database_name, .. } => database_name == "temp",
         _ => request.database_name == Some("temp"),
     };
@@ -517,7 +522,8 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
     }
     let setting = Setting::from_name(&name);
     match value {
-        // `optimize` picks tables to analyze from the connection's query history, which differs between nodes.
+        // Ignore `PRAGMA optimize`. It chooses the tables to analyze based on the connection's query history, which
+        // differs between nodes.
         _ if name == "optimize" => PragmaDecision::Ignore,
         None if setting.is_some() => PragmaDecision::Allow,
         None if is_listed(READ_ONLY_PRAGMAS)

@@ -26,14 +26,16 @@ fn is_create_table_as(sql: &str) -> bool {
             .any(|word| word.eq_ignore_ascii_case("AS"))
 }
 
-/// The state before a statement that changes the schema.
+/// The state that is saved before a statement changes the schema, so that the statement's effects can be determined or
+/// discarded afterward.
 pub(super) struct SchemaChange {
     flags: StatementFlags,
     tables_before: TableDefinitions,
     /// Whether the change feed includes the statement.
     is_captured: bool,
     is_create_table_as: bool,
-    /// The spool length before the statement.
+    /// The size of the buffered row changes before the statement ran. If the statement fails, the buffer is truncated
+    /// to this size.
     spool_bytes: u64,
 }
 
@@ -50,10 +52,11 @@ impl SchemaChange {
 }
 
 impl Engine<'_> {
-    /// Called before the statement `sql` runs. If it changes the schema, records the statement, so that it precedes
-    /// the rows that it writes, e.g. to the shadow tables of a new virtual table.
+    /// Must be called before the statement `sql` runs. If the statement changes the schema, it is captured now, so that
+    /// it precedes any rows that it writes, e.g. to the shadow tables of a new virtual table.
     ///
-    /// Returns `None` unless the effect on the schema must be inspected afterward, for capture or after ALTER TABLE.
+    /// Returns the saved state if the statement's effect on the schema must be inspected afterward, because the
+    /// statement is captured or is an ALTER TABLE. Returns `None` otherwise.
     pub(super) fn begin_schema_change(&self, info: StatementTraits, sql: &str) -> Result<Option<SchemaChange>, Error> {
         let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
         // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
@@ -153,8 +156,8 @@ impl Engine<'_> {
         Ok(())
     }
 
-    /// Reads the column names of the shadow tables in advance. Virtual tables can change them during COMMIT, when the
-    /// schema can no longer be queried.
+    /// Caches the column names of the shadow tables before COMMIT. Virtual tables can modify rows in their shadow
+    /// tables during COMMIT, when the schema can no longer be queried.
     pub(super) fn cache_shadow_table_columns(&self) -> Result<(), Error> {
         let row_changes = &self.context.callbacks.row_changes;
         if !row_changes.is_enabled() {

@@ -101,7 +101,7 @@ pub(crate) struct WalFile {
 }
 
 impl WalFile {
-    /// Returns the WAL of `database`. The file does not have to exist yet.
+    /// Creates a handle for the `-wal` file of `database`. The file does not have to exist yet.
     pub(crate) fn for_database(database: &Path) -> Self {
         Self {
             path: disk::sidecar_path(database, "-wal"),

@@ -16,7 +16,8 @@ use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
 
-/// The table-valued functions for the pragmas that are allowed during execution. A user statement must not open them.
+/// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
+/// statement executes. A user statement must not read these functions.
 pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "pragma_page_size", "pragma_quick_check"];
 
 /// A bit set of enabled [`Setting`]s.
@@ -34,7 +35,7 @@ impl EnabledSettings {
         self.0 & 1 << setting as u8 != 0
     }
 
-    /// Returns a copy with the settings that `session` has overridden.
+    /// Returns a copy in which each setting that `session` has overridden has the session's value.
     pub(crate) fn overridden_by(self, session: &SessionContext) -> Self {
         Setting::ALL.into_iter().fold(self, |settings, setting| {
             session
@@ -50,7 +51,8 @@ impl EnabledSettings {
     }
 }
 
-/// The table-valued functions that internal queries use. A user's table with such a name would hide the function.
+/// The table-valued functions that internal queries use. These names are reserved, because a user table with the same
+/// name would hide the function.
 const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
 
 /// The virtual tables in the schema. All names and definitions are lowercase, except in `shadow_candidates`.
@@ -113,7 +115,8 @@ pub(crate) struct WriterContext {
     /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
     pub(super) virtual_tables: Mutex<VirtualTables>,
-    /// The tables that user statements may be forbidden to open.
+    /// The tables to which a user statement may be denied access. Used to recognize these tables in a statement's
+    /// bytecode.
     pub(super) protected_tables: Mutex<TableNames>,
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
@@ -250,7 +253,7 @@ impl WriterContext {
             || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
     }
 
-    /// Returns whether the current entry is forbidden to give `name` to a table, view or index.
+    /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.
     pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
         let is_internal_pragma =
             (INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES)).any(|table| name.eq_ignore_ascii_case(table));

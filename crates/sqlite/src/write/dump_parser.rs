@@ -86,8 +86,8 @@ impl<'r> DumpParser<'r> {
         }
     }
 
-    /// Returns a suffix for error messages, with the line of the last statement and a hint if the dump is from another
-    /// database system.
+    /// Returns a suffix for error messages that contains the line number of the last statement. If the dump is from
+    /// another database system, such as MySQL, the suffix also contains a hint.
     pub(crate) fn error_suffix(&self) -> String {
         match (self.line, self.dialect) {
             (1, None) => String::new(),

@@ -69,7 +69,8 @@ impl<'a> Engine<'a> {
         &self,
         sql: &'q str,
     ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
-        // Statements that are too short to reach the progress handler must not prolong an interrupted request.
+        // Check for an interrupt before each statement. A short statement finishes before SQLite calls the progress
+        // handler, so a request that consists of many short statements would otherwise keep running after an interrupt.
         if self.context.interrupt.is_requested() {
             return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
         }
@@ -113,7 +114,8 @@ impl<'a> Engine<'a> {
         Ok((Some(statement), flags, tail))
     }
 
-    /// Authorizes the reads of a newly prepared statement that SQLite's calls to the authorizer do not fully describe.
+    /// Checks access to the tables that the bytecode of a newly prepared statement opens. This catches reads that
+    /// SQLite does not report to the authorizer, such as the columns compared by `JOIN ... USING`.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
         let protected_tables = self.context.protected_tables.lock();
         if !protected_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
@@ -156,8 +158,8 @@ impl<'a> Engine<'a> {
         Ok(result)
     }
 
-    /// If statements with `flags` used virtual tables, forces those tables to write out their in-memory changes, which
-    /// they do whenever a savepoint is opened. The inner error is a virtual table's error.
+    /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
+    /// unless `flags` show that a virtual table was used. The inner error is a virtual table's error.
     pub(crate) fn flush_virtual_tables(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
         if !flags.has(StatementFlags::VIRTUAL) {
             return Ok(Ok(()));
@@ -298,11 +300,12 @@ impl<'a> Engine<'a> {
         }
     }
 
-    /// Returns an error if the `wanted` settings cannot be used after statements with `flags`.
+    /// Returns a statement error if the `wanted` settings enable `case_sensitive_like` while the schema uses LIKE.
+    /// `flags` are the flags of the statements that have run so far.
     ///
-    /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated column,
-    /// after which SQLite would fail to reload a schema that has one. That includes an index that the entry has
-    /// dropped, because a rollback would restore the index.
+    /// `PRAGMA case_sensitive_like` replaces LIKE with a function that is not allowed in an index or a generated
+    /// column. SQLite would then fail to reload a schema that uses LIKE in either of them. An index that the current
+    /// entry has dropped still counts, because a rollback would restore the index.
     pub(crate) fn check_settings(
         &self,
         wanted: EnabledSettings,
@@ -337,8 +340,9 @@ impl<'a> Engine<'a> {
         if current == wanted {
             return Ok(());
         }
-        // SQLite would recompile a cached statement while running it. An error would then not count as a prepare error,
-        // unlike on a replica that has not cached the statement (invariant D3).
+        // Clear the statement cache. After a setting has changed, SQLite would recompile a cached statement while
+        // running it. A compilation error would then be reported as a runtime error here, but as a prepare error on a
+        // replica that has not cached the statement (invariant D3).
         self.cached_connection.clear_cache();
         (self.context.has_replaced_like).fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
         for setting in Setting::ALL {
@@ -487,13 +491,13 @@ impl<'a> Engine<'a> {
     ///
     /// SQLite's counter may hold a value left by an internal statement. Quorlite overrides `changes()` with a function
     /// that treats zero as "not updated during this statement", and in that case returns the replicated value in
-    /// `WriterContext::changes`.
+    /// `CallbackState::changes`.
     pub(crate) fn reset_change_count(&self) -> Result<(), SqlError> {
         self.without_authorizer(|cached_connection| cached_connection.run_statement(RESET_CHANGES_SQL, &[]))
     }
 
-    /// Raises the length limits for values and SQL to SQLite's maximum until the guard is dropped. Values loaded from a
-    /// file can exceed the normal limits.
+    /// Raises the length limits for values and SQL to SQLite's maximum until the returned [`LengthLimitGuard`] is
+    /// dropped. This is needed because values that were loaded from a file can exceed the normal limits.
     pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
         let connection = self.connection();
         let previous_limits = open::length_limits(connection)?;
@@ -509,7 +513,8 @@ impl<'a> Engine<'a> {
         self.context.interrupt.attach(self.connection());
     }
 
-    /// Disables interrupts.
+    /// Stops delivering interrupts to the connection after a user statement has finished, so that internal statements
+    /// cannot be interrupted.
     pub(crate) fn end_statement(&self) {
         self.context.interrupt.detach();
     }

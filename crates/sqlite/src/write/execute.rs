@@ -104,7 +104,7 @@ pub struct RetryState {
 pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
     counters: SessionCounters,
-    /// Number of words consumed from the entry's random stream.
+    /// Number of 32-bit words that have been consumed from the entry's random number generator.
     random_position: u128,
     settings: EnabledSettings,
 }
@@ -256,8 +256,9 @@ pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
 pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
 impl<'a> EntryExecutor<'a> {
-    /// Prepares to execute `request`: seeds the random number generator, and restores the counters of the request's
-    /// session, or else the counters left by the previous entry.
+    /// Prepares to execute `request`. Seeds the random number generator, and restores the values of
+    /// `last_insert_rowid()`, `changes()` and `total_changes()`. These come from the request's session if it has one,
+    /// and from the previous entry otherwise.
     pub(crate) fn new(
         engine: Engine<'a>,
         state: &'a mut ReplicaState,
@@ -396,8 +397,8 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<AttemptOutcome, Error> {
         let counters = unit_result.counters;
         let is_only_unit = self.request.statements.len() == 1;
-        // In these cases the entry has no effect at all, so its result is final and the retry only has to return that
-        // result.
+        // If the request is atomic or has no other unit, the whole entry has failed and has no effect. Its result is
+        // therefore final, and the retry only has to return that result.
         if atomic || is_only_unit {
             self.restore_unit(&unit_result)?;
             let executed = self.into_executed_entry(None);
@@ -481,7 +482,8 @@ impl<'a> EntryExecutor<'a> {
             .store(offset, Relaxed);
     }
 
-    /// Saves the counters in the replicated state for the next entry, unless they belong to a session.
+    /// Saves the values of `last_insert_rowid()`, `changes()` and `total_changes()` in the replicated state for the
+    /// next entry, unless they belong to a client session.
     pub(crate) fn store_counters(&mut self) {
         if self.request.session.is_some() {
             return;
@@ -557,12 +559,15 @@ impl<'a> EntryExecutor<'a> {
         Ok(outcome)
     }
 
-    /// Returns whether the changes of a statement with `flags` remain after `outcome`.
+    /// Returns whether the changes that a statement with `flags` has left in the database should be kept after
+    /// `outcome`. If not, the caller must roll them back.
     ///
-    /// `OR FAIL` and `RAISE(FAIL)` keep the rows written before the failing row. After a constraint violation,
-    /// SQLite has already reverted what must not be kept. Any other error needs a savepoint: inside a transaction,
-    /// SQLite reverts a statement only if it anticipated the failure, which it does not for an error from `json_each`
-    /// or a wrong type in a STRICT table.
+    /// After a constraint violation, SQLite has already rolled back whatever must not be kept. `OR FAIL` and
+    /// `RAISE(FAIL)` deliberately keep the rows written before the failing row.
+    ///
+    /// Any other error requires a rollback to a savepoint. Inside a transaction, SQLite can roll back a single
+    /// statement only if it expected that the statement might fail. It does not expect an error from `json_each`, for
+    /// example, or a wrong type in a STRICT table.
     pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
         let may_keep_rows = |failure: &StatementFailure| {
             let error = &failure.error;
@@ -778,7 +783,8 @@ impl<'a> EntryExecutor<'a> {
     }
 }
 
-/// Returns a random number that is not derived from the log entry. The simulator uses it to make replicas diverge.
+/// Returns a random number that is not derived from the log entry. The simulator uses it to make replicas diverge on
+/// purpose, in order to verify that its checks detect the divergence.
 #[cfg(debug_assertions)]
 pub(crate) fn local_random() -> u64 {
     use std::hash::BuildHasher as _;

@@ -1,4 +1,5 @@
-//! Reads and writes the system tables that store idempotency keys, their replies and the windows of forwarded writes.
+//! Reads and writes the system tables that make retries safe. They store the clients' idempotency keys, the replies for
+//! those keys, and the sliding windows that record which forwarded writes have been applied ([`StoredWindow`]).
 
 use command::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_128;
@@ -49,7 +50,8 @@ pub struct StoredKey {
 pub struct StoredReply {
     /// The log index of the write.
     pub index: u64,
-    /// Cumulative size of all replies up to and including this reply, counting deleted replies.
+    /// Total size in bytes of all replies stored up to and including this reply. Replies that have since been deleted
+    /// are included.
     pub cumulative_bytes: u64,
 }
 

@@ -394,7 +394,7 @@ pub(crate) fn defines_virtual_table(sql: &[u8]) -> bool {
         .is_some_and(|start| start.eq_ignore_ascii_case(head))
 }
 
-/// Returns whether `name` is reserved by SQLite.
+/// Returns whether `name` is reserved by SQLite, i.e. begins with `sqlite_`.
 fn is_reserved_name(name: &[u8]) -> bool {
     let head = b"sqlite_";
     name.get(..head.len())

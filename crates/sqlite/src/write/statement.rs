@@ -66,7 +66,7 @@ impl<'a> EntryExecutor<'a> {
             }
             let sql = &rest[..rest.len() - tail.len()];
             let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
-            // Return the statement to the cache before the scope can roll back and clear that cache.
+            // Return the statement to the cache now, because `scope` may roll back next, which can clear that cache.
             drop(program);
             match scope.end_statement(self, info, outcome)? {
                 Err(failure) => return self.classify_failure(failure),
@@ -88,7 +88,8 @@ impl<'a> EntryExecutor<'a> {
         Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
     }
 
-    /// Runs one statement whose text is `sql`, captures its changes, and brings the connection up to date with them.
+    /// Runs one statement whose text is `sql`, and captures its changes. Reloads the connection's schema afterward if
+    /// the statement changed the schema or the planner statistics.
     fn run_program(
         &mut self,
         program: &mut Program<'_, '_>,
@@ -102,8 +103,9 @@ impl<'a> EntryExecutor<'a> {
             self.flags = self.flags.union(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
         }
         self.reply_truncated = false;
-        // Write out the changes that virtual tables have buffered for earlier statements. The changes must be captured
-        // under the old schema, and must not be attributed to a savepoint that can be rolled back without them.
+        // Before a schema change or BEGIN, make virtual tables write out the changes that they have buffered for
+        // earlier statements. Those changes must be captured under the old schema. They must also be written before the
+        // next savepoint opens, so that a rollback to that savepoint does not discard them.
         if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::BEGIN))
             && let Err(error) = engine.flush_virtual_tables(self.flags)?
         {
@@ -132,7 +134,9 @@ impl<'a> EntryExecutor<'a> {
         match schema_change {
             Some(change) if outcome.is_ok() => {
                 let tables = engine.read_table_definitions(flags)?;
-                // The authorizer is not given the new name in a RENAME. The scope's rollback reloads the schema.
+                // SQLite does not pass the new name in ALTER TABLE … RENAME to the authorizer, so check for reserved
+                // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
+                // it rolls back.
                 if flags.has(StatementFlags::ALTER_TABLE)
                     && (change.new_tables(&tables)).any(|(name, _)| engine.context.is_reserved_name(name))
                 {
@@ -151,7 +155,8 @@ impl<'a> EntryExecutor<'a> {
             outcome = Err(error.into());
         }
         self.flag_deferred_violations();
-        // SQLite does not change the schema version for new statistics, so other connections would keep the old ones.
+        // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
+        // other connections would otherwise keep using the old statistics.
         if flags.has(StatementFlags::STATISTICS) && !info.is_read {
             engine.increment_schema_version()?;
         }

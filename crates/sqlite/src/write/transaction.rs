@@ -16,9 +16,10 @@
 //! ordinary write, where the statements in one SQL string succeed or fail together.
 //!
 //! Invariants:
-//! * Whether a transaction commits depends only on the entry and the database (D3). A result that can differ between
-//!   nodes, e.g. from EXPLAIN, is left out of the digest. The transaction can then commit only if the database has not
-//!   changed since the fork was created.
+//!
+//! * Whether a transaction commits depends only on the entry and the database (invariant D3). A result that can differ
+//!   between nodes, e.g. from EXPLAIN, is left out of the digest. The transaction can then commit only if the database
+//!   has not changed since the fork was created.
 //! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
 //!   unchanged database.
 
@@ -206,7 +207,7 @@ pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlErr
 
 /// In an interactive transaction, each write runs inside its own savepoint and is validated on its own.
 impl StatementScope for ExecutionSummary {
-    /// A trailing comment must not replace the last statement's result.
+    /// Ignores a trailing comment, because its empty result would otherwise replace the last statement's result.
     fn has_statement(tail: &str) -> bool {
         sql::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
     }
@@ -292,7 +293,7 @@ fn is_query(
 }
 
 impl ExecutionSummary {
-    /// Records a statement that is about to run.
+    /// Updates the summary with the properties of a statement that is about to run.
     fn record_statement(&mut self, info: StatementTraits) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
@@ -380,7 +381,7 @@ impl DatabaseWriter {
             state.last_rowid = after.last_insert_rowid;
             state.changes = after.changes;
         }
-        // The client supplies the initial counters, so they can have any value.
+        // Use wrapping arithmetic, because the client supplies the initial counters and they can have any value.
         let added = after.total_changes.wrapping_sub(before.total_changes);
         state.total_changes = state.total_changes.wrapping_add(added);
         let mut effect_hash = EffectHash::new(effect);

@@ -239,7 +239,7 @@ impl DatabaseWriter {
         Ok(())
     }
 
-    /// Sets the memory that each subsequent write may use, in bytes.
+    /// Sets the maximum memory that each subsequent write may use, in bytes.
     pub fn set_memory_limit(&mut self, bytes_max: i64) {
         self.limits.entry_memory_max = bytes_max;
     }
@@ -249,8 +249,9 @@ impl DatabaseWriter {
         connection::has_spilled(self.cached_connection.connection())
     }
 
-    /// Writes the remaining pages of a large transaction to the WAL, so that a full disk shows up now and not at
-    /// commit. A small transaction fits in the space that [`disk::reserve_free_space`] keeps free.
+    /// Writes the remaining pages of a large transaction to the WAL, so that a full disk is detected now rather than at
+    /// commit. A small transaction needs no flush, because it fits in the space that [`disk::reserve_free_space`] keeps
+    /// free.
     pub fn flush_large_transaction(&self) -> Result<(), Error> {
         if !self.is_large_transaction() {
             return Ok(());
@@ -260,7 +261,9 @@ impl DatabaseWriter {
         })
     }
 
-    /// Prepares to commit or roll back a transaction after this thread has done other work.
+    /// Resets this thread's disk state, i.e. any recorded failure and the byte count for free space checks. Call this
+    /// before committing or rolling back a transaction if the thread has done other work since the transaction's
+    /// statements ran.
     pub fn resume(&self) {
         disk::clear_failure();
         disk::begin_transaction();
@@ -507,8 +510,8 @@ impl DatabaseWriter {
         Ok(progress)
     }
 
-    /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe against
-    /// power loss, because SQLite fsyncs the new WAL header first.
+    /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
+    /// against power loss, because SQLite fsyncs the new WAL header first.
     pub fn limit_wal_file(&self, frames: u32) -> Result<(), Error> {
         let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
         self.engine()
@@ -518,8 +521,8 @@ impl DatabaseWriter {
             })?
     }
 
-    /// Commits a transaction that changes nothing. After a complete checkpoint, this restarts the WAL without waiting
-    /// for the next write. Must be called between batches.
+    /// Commits a transaction that leaves the content unchanged. After a complete checkpoint, this makes SQLite restart
+    /// the WAL without waiting for the next write. Must be called between batches.
     pub fn restart_wal(&mut self) -> Result<(), Error> {
         // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
         let different = ReplicaState {
@@ -603,7 +606,8 @@ impl DatabaseWriter {
         }
     }
 
-    /// Replaces the connection if `case_sensitive_like` has changed it permanently. Must be called between transactions.
+    /// Reopens the connection if `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted
+    /// on an open connection. Must be called between transactions.
     fn reopen_if_like_was_replaced(&mut self) -> Result<(), Error> {
         if !self.context.has_replaced_like.load(Relaxed) {
             return Ok(());
@@ -624,7 +628,8 @@ impl DatabaseWriter {
     /// Runs VACUUM. The inner error is the statement's result.
     fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
-        // VACUUM would recreate the indexes of a table on a TEMP table with the same name.
+        // Discard the TEMP tables first. If a TEMP table had the same name as an ordinary table, VACUUM would recreate
+        // the ordinary table's indexes on the TEMP table.
         engine.close_temp_database()?;
         self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
@@ -646,7 +651,8 @@ impl DatabaseWriter {
 
 /// Runs `sql`, a VACUUM statement, to completion. Fails if `sql` contains more than one statement.
 fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
-    // SQLite evaluates the file name before it calls the authorizer, and that expression may never finish.
+    // Reject VACUUM INTO without running it. SQLite evaluates the file name expression before it calls the authorizer,
+    // and that expression could run forever.
     if sql::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
         return Err(SqlError::with_code(
             rusqlite::ffi::SQLITE_AUTH,
@@ -685,7 +691,7 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
                 .to_owned(),
         )),
         SystemTableStatus::Newer(format) => Err(unrecognized_file(format!(
-            "sqlite_quorlite has format {format}, which was written by a newer release; upgrade this node"
+            "table sqlite_quorlite has format {format}, which was written by a newer release; upgrade this node"
         ))),
     }
 }

@@ -53,7 +53,7 @@ pub(crate) mod transfer;
 
 /// Name of the change log's directory within the data directory.
 pub const CHANGES_DIR: &str = "cdc";
-/// Name of the file that stores the last index delivered by CDC.
+/// Name of the file that stores the log index of the last entry whose changes CDC has delivered.
 const DELIVERED_FILE: &str = "delivered";
 const SEGMENT_FILE_EXTENSION: &str = "changes";
 
@@ -108,12 +108,12 @@ struct Shared {
 /// One file of the change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Segment {
-    /// The index that precedes the first entry in this file.
+    /// The log index that precedes the first entry in this file.
     after: u64,
     /// Index of the last entry in this segment. The file also contains later entries if the next segment was imported
     /// from a node that started it at an earlier index. Those entries must be read from the next segment.
     through: u64,
-    /// Length of the file in bytes, excluding the frames of an uncommitted transaction.
+    /// Length of the file in bytes, excluding any changes that an uncommitted transaction has written.
     bytes: u64,
     /// Number of entries with changes in all earlier segments, including deleted ones.
     groups_before: u64,
@@ -302,7 +302,7 @@ impl ChangeLog {
         true
     }
 
-    /// Returns the active segment if it has changes and is old enough to be rotated.
+    /// Returns the active segment (the segment being appended to) if it has changes and is old enough to be rotated.
     fn segment_to_rotate(&self, now_us: i64) -> Option<Segment> {
         let span_us = i64::try_from((self.0.limits.age_max / SEGMENTS_MIN).as_micros()).unwrap_or(i64::MAX);
         let last = self.0.segments.lock().back().copied();
@@ -321,7 +321,8 @@ impl ChangeLog {
         let mut segments = self.0.segments.lock();
         while let (Some(first), Some(next)) = (segments.front(), segments.get(1)) {
             let is_delivered = self.delivery_poll_interval().is_none() || first.through <= self.delivered();
-            // A segment's newest change is about as old as the start of the next segment.
+            // The timestamp of a segment's newest change is not stored, so approximate it with the start time of the
+            // next segment.
             let is_old = next.since_us < now_us.saturating_sub(age_us);
             let is_too_large = bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max;
             match (is_too_large, is_old && is_delivered) {
@@ -481,7 +482,8 @@ impl ChangeWriter {
     }
 
     /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
-    /// a batch, or a reset.
+    /// a batch or a reset. A reset notifies readers that they must rebuild their copies of the data, e.g. because the
+    /// database was replaced.
     fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
@@ -542,7 +544,8 @@ impl ChangeWriter {
         if let Some(file) = &self.file
             && self.written > committed
         {
-            // Another entry can commit at the same index, so a power loss must not bring the old changes back.
+            // Fsync the truncation. A different entry can later commit at the same index, so the rolled-back changes
+            // must not reappear after a power loss.
             if let Err(error) = file.set_len(committed).and_then(|()| file.sync_data()) {
                 warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
@@ -740,7 +743,8 @@ impl Applier {
         }
     }
 
-    /// Makes entry `index` of the current transaction a reset, at which readers must rebuild their copies.
+    /// Appends a reset marker for entry `index` to the current transaction. Readers of the change log must rebuild
+    /// their copies of the data when they reach this marker.
     pub(super) fn append_reset(&mut self, index: u64) {
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
             && open.writer.captures_changes()
@@ -749,7 +753,8 @@ impl Applier {
         }
     }
 
-    /// Publishes a reset for entry `index`, which has replaced the database.
+    /// Appends a reset marker for entry `index`, which has replaced the database, and makes the marker visible to
+    /// readers immediately.
     pub(super) fn publish_reset(&mut self, index: u64) {
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
             && open.writer.captures_changes()

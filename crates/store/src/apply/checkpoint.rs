@@ -34,7 +34,8 @@ const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
 /// When the WAL has grown by this multiple of the checkpoint threshold, open interactive transactions are aborted,
-/// because their read snapshots prevent the checkpoint from completing.
+/// because their read snapshots prevent the checkpoint from completing. With the default threshold and 4 KiB pages,
+/// this is 128 MiB.
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
 /// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
 /// they do not pay for growing the file again after each restart.
@@ -70,8 +71,9 @@ pub(super) struct Checkpoints {
     last_frames: u32,
     /// Whether the WAL had the same size at the previous two calls to [`Self::advance`].
     is_wal_idle: bool,
-    /// WAL size in frames after the latest write that was oversized by itself, or 0 if the WAL contains no such write.
-    /// Only growth beyond this size aborts transactions, because they may have begun after that write.
+    /// WAL size in frames after the latest large write, or 0 if the WAL contains no such write. A write is large if it
+    /// alone adds enough frames to make a WAL oversized. Only growth beyond this size aborts interactive transactions,
+    /// because a transaction that began after the large write did not cause the earlier growth.
     large_write_end_frames: u32,
 }
 
@@ -111,8 +113,9 @@ impl Checkpoints {
         is_idle && self.should_attempt(writer.wal_frames())
     }
 
-    /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. An oversized WAL that has stopped
-    /// growing is retried without backoff, because no write may ever end the backoff.
+    /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. The backoff after an attempt normally
+    /// ends when the WAL has grown further. An oversized WAL that has stopped growing is retried regardless, because
+    /// the next write may never come.
     fn should_attempt(&self, frames: u32) -> bool {
         let has_restarted = frames < self.last_frames;
         (frames >= self.threshold_frames && (has_restarted || frames >= self.retry_at_frames))
@@ -157,11 +160,13 @@ impl Checkpoints {
             self.last_frames = 0;
         }
         if frames - self.last_frames > self.file_frames_max() {
-            // One large write is tolerated, but a transaction must not pin a series of them.
+            // A single large write does not abort interactive transactions. If the WAL was already over the growth
+            // limit before this write, abort them, so that they cannot keep a whole series of large writes in the WAL.
             if self.last_frames >= growth_frames_max {
                 self.abort_forks();
             }
-            // The write may have restarted the WAL, although the WAL is now larger than before.
+            // A restart is normally detected by the WAL shrinking. A large write can restart the WAL and still leave it
+            // larger than before, so assume that the WAL has restarted.
             self.reset();
             self.large_write_end_frames = frames;
         }

@@ -46,8 +46,8 @@ use sqlite::{StoredKey, StoredReply, StoredWindow};
 
 /// Maximum size of a stored reply. For a larger reply, only the key is stored.
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
-/// Number of sequence numbers that a window covers. Must exceed the number of forwarded writes that a node can have in
-/// flight.
+/// Number of sequence numbers that a sliding window of forward keys covers. Must exceed the number of forwarded writes
+/// that a node can have in flight.
 const WINDOW_SIZE: u64 = 4096;
 /// Maximum number of forward key windows. After each restart, a node uses up to two new windows, one for each series of
 /// forward keys.
@@ -68,15 +68,15 @@ pub(super) enum KeyLookup {
     Resolved(WriteReply),
 }
 
-/// Identifies a window by the `incarnation` and `series_id` of its forward keys.
+/// Identifies a window by the `incarnation` (the forwarding process) and the `series_id` of its forward keys.
 type WindowKey = (u64, u64);
 
 /// Tracks the idempotency keys in the database, and caches recent replies to forwarded writes.
 pub(super) struct IdempotencyKeys {
     /// The range of stored client keys as of the last commit.
     known: KnownKeys,
-    /// The range of stored client keys including those of the current transaction, or `None` if the transaction has not
-    /// added a key.
+    /// The range of stored client keys, including the keys added by the current transaction, or `None` if the
+    /// transaction has not added a key.
     known_pending: Option<KnownKeys>,
     windows: BTreeMap<WindowKey, StoredWindow>,
     /// Undo log: the previous state of each window that the current transaction has changed, or `None` for a new
@@ -242,7 +242,7 @@ impl IdempotencyKeys {
             .unwrap_or(0)
     }
 
-    /// Evicts the least recently used window.
+    /// Evicts the least recently used window of forward keys.
     fn evict_oldest_window(&mut self) {
         let oldest = self.windows.iter().min_by_key(|(_, window)| window.last_used_index);
         if let Some(key) = oldest.map(|(key, _)| *key) {
@@ -326,8 +326,8 @@ const REPLY_OVERHEAD_BYTES: u64 = 16;
 /// Maximum amount, in microseconds, by which the stored keys age when a new key is added. This cap prevents a forward
 /// clock jump from expiring all keys.
 const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
-/// Maximum number of keys that a single write evicts, and also the maximum number of replies. Evicting this many
-/// replies of minimal size frees enough space for one reply of maximum size.
+/// Maximum number of keys that a single write evicts. The same limit applies separately to evicted replies. Evicting
+/// this many replies of minimal size frees enough space for one reply of maximum size.
 const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
 /// How far a client's clock may be ahead of the cluster's clock, in microseconds.
 const CLIENT_CLOCK_SKEW_MAX_US: i64 = 10 * 1_000_000;

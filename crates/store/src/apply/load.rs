@@ -81,7 +81,8 @@ pub struct GenerationSwitch {
 pub(super) enum LoadOutcome {
     /// The load's file has replaced the database, and no transaction is open.
     Replaced(WriteReply),
-    /// The reply is valid once the open transaction commits.
+    /// The load did not replace the database, e.g. because it is an SQL dump or was rejected. The reply is valid once
+    /// the open transaction commits.
     InTransaction(WriteReply),
 }
 
@@ -222,7 +223,7 @@ impl Applier {
         Ok(WriteReply::default())
     }
 
-    /// Applies the final entry of a load, outside any shared transaction.
+    /// Applies the final entry of a load in its own transaction, which no other entry shares.
     pub(super) fn apply_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
         self.begin_transaction()?;
         match self.run_load(entry, load)? {

@@ -97,14 +97,16 @@ pub struct Applier {
     loads: Option<Loads>,
     /// Hashes of committed states, which the consistency check compares between replicas.
     state_hashes: Arc<StateHashes>,
-    /// The effect hash is recorded at every log index that is a multiple of this number.
+    /// The effect hash ([`LastApplied::effect`]) is recorded at every log index that is a multiple of this number.
     hash_interval: u64,
     /// Effect hashes of the current transaction, which are published when the transaction commits.
     pending_hashes: Vec<StateHash>,
     recovery_hints: Option<RecoveryHints>,
-    /// The entries that the leader has executed ahead of the log, while their transaction is open.
+    /// The entries that this node has executed as the leader before Raft committed them. `None` unless their SQLite
+    /// transaction is open.
     open_batch: Option<OpenBatch>,
-    /// Set when a batch ran out of resources and its rollback has not completed yet.
+    /// Set when a batch has failed or been discarded, e.g. because the disk is full, and its rollback has not completed
+    /// yet.
     needs_rollback: bool,
     /// State that is shared with the rest of the node. `None` until [`Self::set_published_state`] is called.
     published: Option<PublishedState>,
@@ -199,7 +201,7 @@ struct OpenDatabase {
 enum EntryOutcome {
     /// The entry's effects are part of the transaction.
     Applied(WriteReply),
-    /// The transaction must be rolled back, and the entry retried with these parameters.
+    /// The transaction must be rolled back, and the entry retried with this savepoint policy and retry state.
     Retry(SavepointPolicy, RetryState),
 }
 
@@ -389,8 +391,9 @@ impl Applier {
         let mut bytes = 0;
         while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
             let missing_extension = self.options.extensions.check_none_missing().err();
-            // While an extension is missing, entries that touch user data have to wait, but other entries (such as a
-            // settings change that disables the extension) can proceed. Entries are therefore checked one at a time.
+            // While this node is missing an extension that the cluster has enabled, entries that access user data have
+            // to wait, but other entries (such as a settings change that disables the extension) can proceed. Entries
+            // are therefore checked one at a time.
             let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
             if let Some(missing_extension) = missing_extension.filter(|_| first.runs_client_sql()) {
                 return Err(missing_extension);
@@ -429,7 +432,8 @@ impl Applier {
         let Some(open) = self.open.as_mut().filter(|_| is_between_transactions) else {
             return Ok(());
         };
-        // A checkpoint makes the applied entries durable, so their row changes must be fsynced first.
+        // A checkpoint makes the applied entries durable, and durable entries are never reapplied. Their row changes in
+        // the change log must therefore be fsynced first.
         let will_copy = open.checkpoints.will_copy_frames(&open.writer);
         let changes = self.changes.as_mut().filter(|_| will_copy);
         changes.into_iter().for_each(ChangeWriter::flush);
@@ -568,8 +572,8 @@ impl Applier {
     }
 
     /// Applies an entry that cannot share a transaction: a load, a settings change that affects the connection, or a
-    /// write such as VACUUM. A VACUUM commits before the applied index does, so a crash in between makes it run twice,
-    /// which is harmless.
+    /// write such as VACUUM. A VACUUM commits before the new applied index is stored, so a crash in between makes the
+    /// VACUUM run twice, which is harmless.
     fn apply_outside_transaction(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
         self.record_in_crash_guard(slice::from_ref(entry));
         self.publish_applying(entry);
@@ -611,7 +615,8 @@ impl Applier {
         }
     }
 
-    /// Reports that `entry` is being applied, unless the entry is not committed yet.
+    /// Records in the shared state that `entry` is being applied, and since when. Does nothing if the leader is
+    /// executing the entry before Raft has committed it.
     fn publish_applying(&self, entry: &Entry) {
         if let Some(published) = self.published.as_ref().filter(|_| self.open_batch.is_none()) {
             let mut applying = published.applying.lock();
@@ -651,7 +656,7 @@ impl Applier {
                     self.apply_settings_change(change)?
                 }
                 Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
-                // Unreachable, because a load goes through `run_load`.
+                // Unreachable, because the final entry of a load is applied by `run_load` instead.
                 Some(CommandAction::Load(_)) => WriteReply::default(),
                 Some(CommandAction::Transaction(transaction)) => {
                     return self.apply_transaction(entry, transaction, retry_state);

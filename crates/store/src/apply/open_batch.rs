@@ -36,12 +36,13 @@ pub(super) struct OpenBatch {
 /// How the leader handles a command before it proposes the command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Batching {
-    /// The command is executed first, in a transaction that it can share with other commands.
+    /// The command is executed before it is proposed, in a transaction that it can share with other commands.
     Shared,
-    /// The command is executed first, in a transaction of its own.
+    /// The command is executed before it is proposed, in its own transaction.
     Alone,
-    /// The command has effects that cannot be rolled back, such as replacing the database. It contains no client SQL
-    /// other than VACUUM, so it is known to terminate.
+    /// The command is proposed without being executed first, because it has effects that cannot be rolled back, such as
+    /// replacing the database. This is safe because the command contains no client SQL other than VACUUM, so it is
+    /// known to terminate.
     Unexecuted,
 }
 
@@ -52,7 +53,8 @@ pub(crate) enum BatchStep {
     Executed,
     /// The entry was executed, and must be the last one in the batch.
     ExecutedLast,
-    /// The entry needs a rollback, so it must be the first one in its batch. The caller must discard this batch.
+    /// The entry must be retried after a rollback, which would also discard the earlier entries. The caller must
+    /// discard this batch and execute the entry as the first entry of a new batch.
     NeedsEmptyBatch,
 }
 
@@ -106,7 +108,8 @@ impl Applier {
         }
         let own_limit = self.options.limits.entry_memory_max;
         let writer = &mut self.database_mut().writer;
-        // Only a write that can still be discarded is limited to its share. A committed entry may take more.
+        // The memory budget for apply (`Share::Apply`) limits only writes that can still be discarded. A committed
+        // entry must be applied, so it may exceed that budget.
         let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
         writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
         let started_at = Instant::now();
@@ -142,7 +145,8 @@ impl Applier {
         })
     }
 
-    /// Returns `None` if `entry` needs a rollback that would also discard earlier entries.
+    /// Executes `entry`, rolling back and retrying as needed, and returns its reply. Returns `None` if the rollback
+    /// would also discard earlier entries.
     fn execute_with_retries(&mut self, entry: &Entry) -> Result<Option<WriteReply>, Error> {
         if let Some(load) = as_load(entry) {
             let (LoadOutcome::InTransaction(reply) | LoadOutcome::Replaced(reply)) = self.run_load(entry, load)?;
@@ -161,7 +165,8 @@ impl Applier {
         }
     }
 
-    /// Makes sure that the open batch fits on the disk, before its entries are proposed.
+    /// Prepares the open batch for waiting until Raft commits its entries. Writes the pages of a large transaction to
+    /// the WAL, so that a full disk is detected before the entries are proposed.
     ///
     /// # Errors
     ///
@@ -184,7 +189,8 @@ impl Applier {
             return self.finish_rollback();
         }
         self.database().writer.resume();
-        // A runaway write may have filled the disk with uncommitted WAL frames.
+        // A runaway write may have filled the disk with uncommitted WAL frames. For a large transaction, use
+        // `finish_rollback`, which also truncates the WAL.
         self.needs_rollback = true;
         if self.database().writer.is_large_transaction() {
             return self.finish_rollback();
@@ -194,7 +200,8 @@ impl Applier {
         Ok(())
     }
 
-    /// Returns whether the open batch finishes a load, whose staging file is still needed if the batch is rolled back.
+    /// Returns whether the open batch contains the final entry of a load. The load's staging file is still needed if
+    /// the batch is rolled back.
     pub(super) fn is_load_uncommitted(&self) -> bool {
         let mut entries = self.open_batch.iter().flat_map(|batch| &batch.entries);
         entries.any(|entry| as_load(entry).is_some())
@@ -211,11 +218,12 @@ impl Applier {
             return Ok(());
         };
         let count = batch.entries.len();
-        // A batch without entries may contain part of a request that failed.
+        // Never commit a batch without entries, because its transaction may contain part of a request that failed.
         if (1..=committed.len()).contains(&count) && batch.entries.iter().zip(committed).all(is_same_entry) {
             self.record_in_crash_guard(&committed[..count]);
             self.database().writer.resume();
-            // After a failed COMMIT, the ordinary path finds the entry that is responsible.
+            // If the COMMIT fails, the batch is discarded below. The caller then applies the entries as a follower
+            // would, which identifies the entry that caused the failure.
             if let CommitOutcome::Committed = self.commit()? {
                 replies.extend(self.open_batch.take().into_iter().flat_map(|batch| batch.replies));
                 let writes = committed[..count].iter().filter_map(as_write);

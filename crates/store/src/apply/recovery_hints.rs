@@ -1,6 +1,8 @@
 //! Stores, in a separate file, the information that a node needs to recover when its database cannot be opened.
 //!
-//! The log contains the vote and all entries that have not been purged, but two things may be missing from it:
+//! The Raft log contains this node's vote and all entries that have not been purged (deleted by log compaction), but
+//! two things may be missing from it:
+//!
 //! * The cluster membership, if its entry has been purged.
 //! * The position of the last snapshot received from another node. A snapshot is acknowledged before the log is purged
 //!   up to its last entry, so the log alone may understate what this node has acknowledged.

@@ -23,9 +23,9 @@ mod tests;
 /// A hash of the database state right after one log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateHash {
-    /// What was hashed.
+    /// Which part of the state was hashed.
     pub kind: HashKind,
-    /// The index of the entry.
+    /// The log index of the entry after which the state was hashed.
     pub index: u64,
     /// The hash value.
     pub hash: u64,

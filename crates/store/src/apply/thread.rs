@@ -94,7 +94,7 @@ impl Executor {
         };
         let (tx, rx) = oneshot::channel();
         let boxed: Job = Box::new(move |shared| {
-            // The caller may have been canceled. The job runs regardless.
+            // Sending fails if the caller has been canceled. The job runs regardless.
             let _ = tx.send(run_job(shared, job));
         });
         jobs.send(boxed).await.map_err(|_| stopped_error())?;
@@ -151,7 +151,7 @@ impl Executor {
         let (tx, rx) = oneshot::channel();
         let job: Job = Box::new(move |shared| {
             drop(shared.take());
-            // The caller may have been canceled.
+            // Sending fails only if the caller has been canceled, which is harmless.
             let _ = tx.send(());
         });
         if jobs.send(job).await.is_ok() {

@@ -54,7 +54,7 @@ const MAGIC: u64 = u64::from_le_bytes(*b"QUORLAPL");
 /// Size of the `applying` file: [`MAGIC`] and the seven fields of [`ApplyingRecord`].
 const APPLYING_BYTES: usize = 64;
 
-/// Byte offset of [`ApplyingRecord::has_crash_sign`] in the `applying` file.
+/// Byte offset of the crash flag ([`ApplyingRecord::has_crash_sign`]) in the `applying` file.
 const CRASH_SIGN_OFFSET: u64 = 24;
 
 /// Byte offset of the last four fields in the `applying` file, which are rewritten for each batch or request.
@@ -70,7 +70,8 @@ const CRASH_FORMAT: StateFileFormat = StateFileFormat {
 /// Number of crashes after which an entry is blocked or a request is rejected.
 const CRASHES_MAX: u32 = 2;
 
-/// How long a crash counts against a request, in microseconds. [`error::Error::WriteCrashes`] states this value.
+/// How long a crash counts against a request, in microseconds. Keep this in sync with the message of
+/// [`error::Error::WriteCrashes`].
 const REQUEST_CRASH_AGE_MAX_US: u64 = 10 * 60 * 1_000_000;
 
 /// Maximum number of [`RequestCrash`] records. The oldest are dropped first.
@@ -105,16 +106,17 @@ pub(crate) struct RequestFingerprint {
     keyed: u64,
 }
 
-/// A process that ended while it was executing a request as the leader.
+/// A record that a leader's process terminated while it was executing a request.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct RequestCrash {
-    /// One of the hashes of the request's [`RequestFingerprint`].
+    /// The hash that identifies the request: the `content` hash of its [`RequestFingerprint`] if the process panicked
+    /// or received a fatal signal, and the `keyed` hash otherwise.
     #[prost(fixed64, tag = "1")]
     hash: u64,
     /// The random ID of the process, which prevents counting a crash twice.
     #[prost(fixed64, tag = "2")]
     process_id: u64,
-    /// The time of the following startup, in microseconds since the Unix epoch.
+    /// When the crash was detected, i.e. at the next startup, in microseconds since the Unix epoch.
     #[prost(int64, tag = "3")]
     detected_us: i64,
 }
@@ -126,7 +128,8 @@ struct ApplyingRecord {
     boot_id_hash: u64,
     /// Whether the process panicked or received a fatal signal such as SIGSEGV.
     has_crash_sign: bool,
-    /// The first and last index of the last batch of committed entries, or 0.
+    /// `first` and `last` are the index range of the latest batch of committed entries. Both are 0 if no batch is
+    /// recorded.
     first: u64,
     last: u64,
     request: RequestFingerprint,
@@ -172,24 +175,24 @@ impl RequestCrash {
 }
 
 impl CrashGuard {
-    /// Records that the process is about to exit because of a signal or a failure, so that the exit is not attributed
-    /// to the entry or request that is running.
+    /// Records that the process is about to exit deliberately, e.g. on a shutdown signal or after a disk failure, so
+    /// that the exit is not attributed to the entry or request that is running.
     pub fn expect_exit(&self) {
         let mut state = self.state.lock();
         state.write_activity([0; 4]);
         state.is_exiting = true;
     }
 
-    /// Records that the running entry or request is about to end the process, e.g. because apply has panicked. A
-    /// subsequent clean shutdown still counts as a crash.
+    /// Records that the running entry or request is about to crash the process, e.g. because applying it has panicked.
+    /// The exit counts as a crash even if the process then shuts down cleanly.
     pub fn record_crash(&self) {
         let mut state = self.state.lock();
         state.write(&[1], CRASH_SIGN_OFFSET);
         state.is_exiting = true;
     }
 
-    /// Makes fatal signals such as SIGSEGV leave the same sign as [`Self::record_crash`]. Call this once per process,
-    /// after opening the node whose data directory is `dir`.
+    /// Installs handlers for fatal signals such as SIGSEGV, which set the same flag in the `applying` file as
+    /// [`Self::record_crash`]. Call this once per process, after opening the node whose data directory is `dir`.
     ///
     /// # Errors
     ///
@@ -234,7 +237,7 @@ impl CrashGuard {
         if history != stored
             && let Err(error) = CRASH_FORMAT.write(&path, &history)
         {
-            warn!(%error, "could not record crash; it will not be counted after the next restart");
+            warn!(%error, "could not write the crash history file; the previous crash will be forgotten after the next restart");
         }
         let header = encode_fields([MAGIC, environment.random.next(), boot_id_hash, 0]);
         file.write_at(&[header, [0; 32]].concat(), 0)
@@ -293,12 +296,12 @@ impl CrashGuard {
         self.begin_batch(0, 0);
     }
 
-    /// Returns the crashes of requests that this node knows about, on any node.
+    /// Returns the known crashes that requests have caused, whether on this node or on a peer.
     pub(crate) fn request_crashes(&self) -> Vec<RequestCrash> {
         self.state.lock().request_crashes.clone()
     }
 
-    /// Adds the crashes that peers have reported, and forgets old ones.
+    /// Adds the request crashes that peers have reported, and removes expired records.
     pub(crate) fn merge_request_crashes<'c>(&self, reported: impl Iterator<Item = &'c RequestCrash>, now_us: i64) {
         merge_crashes(&mut self.state.lock().request_crashes, reported, now_us);
     }
@@ -314,7 +317,7 @@ impl State {
             return;
         };
         if let Err(error) = file.write_at(bytes, offset) {
-            warn!(%error, "could not record what is being executed; until the next restart, a write that crashes the process \
+            warn!(%error, "could not record which write is running; until the next restart, a write that crashes the process \
                  cannot be identified");
             self.file = None;
         }
@@ -339,8 +342,8 @@ impl ApplyingRecord {
 }
 
 impl CrashHistory {
-    /// Counts a crash during the single entry in `previous`. Returns the entry's index and its number of crashes if the
-    /// entry must be blocked.
+    /// Counts a crash against the single entry that the `previous` process was applying. Returns the entry's index and
+    /// its number of crashes if the entry must be blocked.
     fn count_entry_crash(&mut self, previous: &ApplyingRecord) -> Option<(u64, u32)> {
         if self.index != previous.last {
             (self.index, self.crashes, self.process_id) = (previous.last, 1, previous.process_id);
@@ -359,7 +362,7 @@ impl CrashHistory {
         Some((index, crashes))
     }
 
-    /// Counts a crash during the request in `previous`, if there is one.
+    /// Counts a crash against the request that the `previous` process was executing, if any.
     fn count_request_crash(&mut self, previous: &ApplyingRecord, now_us: i64) {
         let RequestFingerprint { content, keyed } = previous.request;
         let crash = RequestCrash {

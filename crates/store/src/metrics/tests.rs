@@ -31,7 +31,7 @@ fn replication_latency_is_measured_from_the_local_fsync() {
     }
     assert_eq!(metrics.replicate.snapshot().counts.iter().sum::<u64>(), 3);
     assert_eq!(metrics.flush.snapshot().counts.iter().sum::<u64>(), 1);
-    // More entries than the ring buffer has slots.
+    // Record more entries than the ring buffer has slots.
     metrics.record_flush(8, 100_000, Instant::now());
     metrics.record_commit(8);
     metrics.record_commit(100_000);

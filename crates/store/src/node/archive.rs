@@ -147,7 +147,7 @@ impl Node {
 pub enum NextSegment {
     /// No later entry has been applied.
     UpToDate,
-    /// The next entries. More may follow.
+    /// A segment with the next entries. Later entries may also be available.
     Segment(ArchiveSegment),
     /// The next entry was purged, or is a `/boot` import whose data is not in the log. The archive can continue only
     /// from a new base backup.
@@ -188,8 +188,7 @@ pub struct ArchiveSegment {
     /// The [`Revision::id`] after the last entry. Empty if later entries had already been applied at export time.
     #[prost(string, tag = "3")]
     pub revision: String,
-    /// The log archive has no gaps between the log index in this field and the end of this segment. Set by the
-    /// archiver.
+    /// The log index from which the log archive has no gaps up to the end of this segment. Set by the archiver.
     #[prost(uint64, tag = "5")]
     pub contiguous_after: u64,
     /// The Quorlite and SQLite versions that applied the entries; see [`release_name`]. Replaying the entries with a
@@ -200,8 +199,8 @@ pub struct ArchiveSegment {
     /// usually refer to entries in earlier segments.
     #[prost(message, repeated, tag = "7")]
     pub content_hashes: Vec<VerifiedContent>,
-    /// Clock regressions in this segment and earlier ones. The archiver sets this with
-    /// [`Self::record_clock_regressions`].
+    /// The points in this segment and earlier ones where write timestamps jump backward. The archiver sets this field
+    /// with [`Self::record_clock_regressions`].
     #[prost(message, repeated, tag = "8")]
     pub clock_regressions: Vec<ClockRegression>,
 }
@@ -396,7 +395,7 @@ pub struct ClockRegression {
     pub after_us: i64,
 }
 
-/// A range of entries that contains no [`ClockRegression`].
+/// A range of entries in which write timestamps never jump backward, i.e. that contains no [`ClockRegression`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MonotonicRange {
     /// Index of the first entry.

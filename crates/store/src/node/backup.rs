@@ -87,7 +87,7 @@ impl Node {
         })
     }
 
-    /// Returns the database directory, which is also used for the spill files of slow clients.
+    /// Returns the database directory. It also contains the temporary files that buffer data for slow clients.
     pub fn database_dir(&self) -> PathBuf {
         self.inner.databases.current().db_dir().to_owned()
     }

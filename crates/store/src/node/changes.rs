@@ -70,7 +70,8 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
     let node = Node { inner: inner.clone() };
     let requested = &inner.raft_node.progress.apply_status.wants_changes;
     if node.captures_changes() {
-        // Clear the request. Otherwise the request would re-enable capture after an operator disables capture.
+        // Capture is enabled, so clear this node's request for it. Otherwise the request would re-enable capture after
+        // an operator disables capture.
         requested.store(false, Ordering::Relaxed);
         return;
     }

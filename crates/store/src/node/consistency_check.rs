@@ -59,7 +59,8 @@ const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// leadership.
 const LEADERLESS_ELECTION_TIMEOUTS_MAX: u32 = 10;
 
-/// A node gives up on an entry after it has taken this many times as long as any voter that has applied the entry.
+/// A node enters quarantine once it has spent this many times as long on one entry as the slowest voter that has
+/// applied the entry.
 const SLOW_APPLY_FACTOR: u32 = 10;
 
 /// Runs consistency checks until the node stops or is dropped.
@@ -165,7 +166,8 @@ impl HealthMonitor {
         self.verify_if_due(inner, is_requested).await;
     }
 
-    /// Warns while the members run different SQLite versions, and requests a verification after they stop doing so.
+    /// Logs a warning while the members run different SQLite versions, and requests a verification once the versions
+    /// match again.
     fn compare_sqlite_versions(
         &mut self,
         inner: &Inner,
@@ -327,7 +329,8 @@ impl HealthMonitor {
     }
 }
 
-/// Passes on what the peers' reports imply for the writes that this node may propose.
+/// Updates the restrictions on proposed writes from the peers' reports: the voters' memory limits, and the list of
+/// requests that have recently crashed a leader.
 fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
     let voters = members.iter().filter(|member| member.voter && !member.catching_up);
     let own_limit = inner.config.limits.entry_memory_max;
@@ -348,17 +351,20 @@ fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<Nod
 
 /// Quarantines this node if it is still applying an entry that other voters have finished in a fraction of the time.
 ///
-/// The leader has shown only that the entry terminates on its own database. For example, a recursive query can loop
-/// forever on a replica with one corrupt row, and that replica would never reach the next hash comparison.
+/// The leader's execution of a write proves only that the write terminates on the leader's database. For example, a
+/// recursive query can loop forever on a replica with one corrupt row, and that replica would never reach the next hash
+/// comparison.
 fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
     let progress = &inner.raft_node.progress;
     let applying = *progress.apply_status.applying.lock();
-    // Waiting for disk space does not count, because a resync would need even more.
+    // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not help,
+    // because it needs even more disk space.
     let Some((index, since)) = applying.filter(|_| progress.apply_wait.reason().is_none()) else {
         return;
     };
     let voters = members.iter().filter(|member| member.voter && !member.catching_up);
-    // A voter that has restarted or resynced since the entry does not know how long the entry took.
+    // Ignore voters that have restarted or resynced since applying the entry, because their reported apply time does
+    // not cover it.
     let slowest_peer = voters
         .filter_map(|member| reports.get(&member.peer.id))
         .filter(|report| report.opened_at_index < index && index <= report.applied && report.quarantine.is_none())

@@ -68,7 +68,8 @@ pub(crate) async fn enable_if_agreed(
         ExtensionDecision::Wait(reason) => return set_pending_reason(inner, Some(reason)),
         ExtensionDecision::Enable(agreed) => agreed,
     };
-    // While apply is suspended, a settings change could not be applied and would only delay later entries.
+    // While this node has paused applying entries, a settings change could not be applied and would only delay later
+    // entries.
     if !inner.raft_node.is_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
         return;
     }

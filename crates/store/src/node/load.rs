@@ -268,7 +268,8 @@ pub struct PendingBoot {
     load_id: u64,
 }
 
-/// Ensures that only one uploaded database file is validated at a time. Validation does not block writes.
+/// Tracks the validation of uploaded database files, and ensures that only one file is validated at a time. Validation
+/// does not block writes.
 #[derive(Default)]
 pub(crate) struct LoadChecks {
     lock: tokio::sync::Mutex<()>,

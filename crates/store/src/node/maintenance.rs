@@ -1,6 +1,8 @@
-//! Periodic background work: snapshots, checkpoints, learner promotion, scheduled statements and disk space monitoring.
+//! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements and disk space
+//! monitoring.
 //!
 //! Invariants:
+//!
 //! * A snapshot only makes the applied index durable. It copies no data and never blocks writes.
 //! * Writes are rejected when free disk space falls below a watermark, before the disk is actually full. All replicas
 //!   store the same data, so their disks tend to fill up at the same time.
@@ -523,8 +525,8 @@ impl Inner {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TransferInProgress`] if another voter is about to become the leader, and [`Error::ApplyPaused`]
-    /// otherwise.
+    /// If this node has paused, returns [`Error::TransferInProgress`] if it is about to transfer leadership to another
+    /// voter, and [`Error::ApplyPaused`] otherwise.
     pub(crate) fn check_not_paused(&self) -> Result<(), Error> {
         match self.raft_node.progress.apply_wait.reason() {
             Some(_) if self.should_step_down() => Err(Error::TransferInProgress),

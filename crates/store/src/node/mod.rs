@@ -1,7 +1,8 @@
 //! [`Node`] is the handle through which the rest of the server uses the store.
 //!
-//! A write is executed on the leader and proposed to Raft. It returns once it is committed and applied on this node. A read does not go through
-//! the log. The caller first waits until the local database satisfies the consistency level, then queries it directly:
+//! A write is executed on the leader and proposed to Raft. It returns once it is committed and applied on this node. A
+//! read does not go through the log. The caller first waits until the local database satisfies the consistency level,
+//! then queries it directly:
 //!
 //! ```text
 //!  write:  stamp ──► write queue ──► execute ──► log ──► quorum ──► SQLite commit ──► reply
@@ -121,7 +122,8 @@ impl Node {
         Box::pin(async move { self.write_with(write, options, timeout).await.0 })
     }
 
-    /// Like [`Self::write`], but also returns the request, so that the caller can retry it.
+    /// Like [`Self::write`], but takes scheduling `options` such as the execution timeout. Also returns the request, so
+    /// that the caller can retry it.
     pub fn write_with(
         &self,
         mut write: WriteRequest,
@@ -223,7 +225,8 @@ impl Node {
             let command = Command::new(Some(CommandAction::Settings(inner.flags.settings().clone())));
             match self.propose(command, inner.config.apply_timeout).await {
                 Ok(_) => {}
-                // Whether or not the settings were committed, the caller's command was not proposed.
+                // Whether or not the settings were committed, the caller's command was not proposed. Return
+                // `NotLeader`, which indicates that a retry is safe.
                 Err(Error::LeadershipLost) => return Err(Error::NotLeader { leader: self.leader() }),
                 Err(Error::ApplyTimeout) => return Err(Error::EnqueueTimeout),
                 Err(error) => return Err(error),
@@ -235,7 +238,7 @@ impl Node {
     }
 }
 
-/// The request of a finished call to [`Node::write_with`].
+/// The write request that a finished call to [`Node::write_with`] hands back, so that the caller can retry it.
 ///
 /// A retried write needs an idempotency key, or it may take effect twice (invariant D9).
 #[derive(Clone, Debug)]

@@ -144,11 +144,11 @@ fn open_identity(config: &Config, environment: &Environment) -> Result<NodeIdent
 }
 
 fn vote_read_error(source: io::Error) -> Error {
-    let what = "could not read the persisted vote".to_owned();
+    let what = "could not read this node's vote from the Raft log".to_owned();
     Error::Io { what, source }
 }
 
-/// The flush thread, or `None` in the simulator.
+/// The thread that writes and fsyncs the Raft log, or `None` in the simulator.
 pub(crate) type FlushThread = Option<JoinHandle<()>>;
 
 /// Opens the log and starts its flush loop.
@@ -356,7 +356,7 @@ async fn recover_cluster(
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
     if is_recovered {
-        // The new membership may have taken the place of a blocked entry.
+        // Recovery may have discarded the blocked entry and stored the new membership at the same log index.
         progress.crash_guard.unblock_entry();
     }
     progress

@@ -14,8 +14,8 @@ use tracing::warn;
 /// Time between two warnings about differing versions.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What this node has observed of an upgrade. The state is not persistent, because at least one node keeps running from
-/// the moment the versions differ until they match again.
+/// This node's view of a rolling SQLite upgrade. The state does not need to be persistent, because at least one node
+/// keeps running from the moment the versions differ until they match again.
 #[derive(Default)]
 pub(super) struct UpgradeMonitor {
     /// When the upgrade was last seen to be incomplete, or `None` if no upgrade is in progress.

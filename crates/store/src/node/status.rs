@@ -35,7 +35,7 @@ pub struct NodeStatus {
     pub applied: (u64, u64),
     /// Index and term of the last snapshot, i.e. the last applied entry that Raft knows to be durable in the database.
     pub snapshot: (u64, u64),
-    /// The last purged index. The log starts after it.
+    /// The index of the last entry that log compaction has deleted (purged). The log starts after it.
     pub purged: u64,
     /// All members, including learners, sorted by name.
     pub members: Vec<ClusterMember>,
@@ -60,13 +60,14 @@ pub struct NodeStatus {
     pub apply_wait_reason: Option<String>,
     /// The index of the entry that is blocked because applying it crashed the process.
     pub blocked_entry: Option<u64>,
-    /// On the leader, each follower's name and match index.
+    /// On the leader, each follower's name and match index, i.e. the last log index known to be replicated to that
+    /// follower.
     pub matched: Vec<(String, u64)>,
     /// The cluster ID, or 0 if this node is not in a cluster.
     pub cluster_id: u64,
     /// Number of snapshots taken since startup.
     pub snapshots: u64,
-    /// Number of snapshots installed since startup.
+    /// Number of snapshots from other nodes that this node has installed since startup.
     pub restores: u64,
     /// The results of consistency checks against the other replicas.
     pub health: DatabaseHealth,

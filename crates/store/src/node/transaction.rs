@@ -115,9 +115,10 @@ enum Phase {
 struct TransactionState {
     fork: Fork,
     entry: entry::TransactionCommit,
-    /// Covers the statements in `entry`.
+    /// The memory reserved for the statements in `entry`.
     memory: Reservation,
-    /// A read-only transaction is never replayed, so `entry` does not keep its statements.
+    /// Whether the transaction is read-only. Such a transaction is never replayed, so `entry` does not keep its
+    /// statements.
     is_read_only: bool,
     has_written: bool,
     /// Whether a statement caused a rollback.
@@ -195,8 +196,9 @@ impl Node {
         Box::pin(async move { to_commit_outcome(self.resolve_key(abort, timeout).await) })
     }
 
-    /// Returns the stored reply of the write with the idempotency key of `abort` (leader only). If there is none, makes
-    /// sure that such a write never takes effect, and returns a reply with the code [`ABORTED_CODE`].
+    /// Determines the outcome of the write whose idempotency key is in `abort` (leader only). Returns the write's
+    /// stored reply. If no reply is stored, ensures that the write never takes effect, and returns a reply with the
+    /// code [`ABORTED_CODE`].
     pub fn resolve_key(
         &self,
         mut abort: AbortTransaction,
@@ -267,13 +269,13 @@ impl InteractiveTransaction {
     }
 
     /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
-    /// [`Node::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the write
-    /// lock while other writers wait, so that a long migration can commit.
+    /// [`Node::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the
+    /// write lock while other writers wait, so that a long migration can commit.
     pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
         self.execution_timeout = timeout;
     }
 
-    /// Sets the address under which [`Node::active_writes`] lists later calls to [`Self::run`].
+    /// Sets the client address that [`Node::active_writes`] reports for later calls to [`Self::run`].
     pub fn set_client(&mut self, client: Option<SocketAddr>) {
         self.client = client;
     }
@@ -298,7 +300,8 @@ impl InteractiveTransaction {
             self.node.check_quarantine()?;
             let deadline = Instant::now() + timeout;
             let mut _running = self.begin_request();
-            // A transaction loses the lock quickly if it runs no statement after BEGIN.
+            // The write lock may have been revoked between BEGIN and the first statement. The transaction has not read
+            // anything yet, so it can safely reacquire the lock.
             if matches!(self.phase, Phase::NotStarted) && self.lock_guard.as_ref().is_some_and(|guard| !guard.is_held())
             {
                 self.acquire_write_lock(deadline).await?;
@@ -319,8 +322,9 @@ impl InteractiveTransaction {
         })
     }
 
-    /// Describes `statement` against the schema that this transaction sees. Returns `None` if a reader can describe the
-    /// statement instead. Dropping the returned future before it completes aborts the transaction.
+    /// Describes `statement` against the schema that this transaction sees. Returns `None` if the caller should use an
+    /// ordinary read-only connection instead, e.g. because no statement has run yet. Dropping the returned future
+    /// before it completes aborts the transaction.
     pub fn describe(
         &mut self,
         statement: String,
@@ -575,7 +579,7 @@ impl InteractiveTransaction {
     /// Rolls the transaction back. Equivalent to dropping it.
     pub fn rollback(self) {}
 
-    /// Returns the session counters after the last statement.
+    /// Returns the values of `last_insert_rowid()`, `changes()` and `total_changes()` after the last statement.
     pub fn counters(&self) -> SessionCounters {
         self.counters
     }

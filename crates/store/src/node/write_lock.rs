@@ -35,11 +35,13 @@ use crate::error::Error;
 #[cfg(test)]
 mod tests;
 
-/// How long a transaction that has not run a statement keeps the lock while others wait. It is short so that abandoned
-/// BEGINs do not add up. Such a transaction has no snapshot yet, so it can reacquire the lock without a conflict.
+/// How long a transaction that has not run a statement keeps the lock while other writers wait. The timeout is short
+/// because each abandoned BEGIN in the queue delays the later transactions by this long. Such a transaction has no
+/// snapshot yet, so it can reacquire the lock without a conflict.
 const UNUSED_LOCK_MAX: Duration = Duration::from_millis(250);
 
-/// The error for an ordinary write that timed out at the gate. The write was not appended, so it can be retried.
+/// The error for an ordinary write (a write outside an interactive transaction) that timed out waiting for the write
+/// lock to be released. The write was not appended, so it can be retried.
 pub(crate) const LOCK_TIMEOUT_ERROR: Error =
     Error::Overloaded("database is locked: a transaction holds the write lock; try again");
 
@@ -131,7 +133,7 @@ impl WriteLock {
     /// Waits until `released` completes, and revokes the lock from each holder that expires in the meantime. Returns
     /// `None` at `deadline`.
     async fn wait_and_revoke<T>(&self, released: impl Future<Output = T>, deadline: Instant) -> Option<T> {
-        // Keep one future across iterations, so that the waiter keeps its position.
+        // Keep one future across iterations, so that the waiter keeps its position in the FIFO queue.
         let mut released = pin!(released);
         loop {
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
@@ -154,7 +156,7 @@ impl WriteLock {
         drop(holder);
     }
 
-    /// Calls `change` if the lock is still held under `grant_id`, and returns whether it is.
+    /// Calls `change` if the grant identified by `grant_id` still holds the lock. Returns whether `change` was called.
     fn update_holder(&self, grant_id: u64, change: impl FnOnce(&mut Holder)) -> bool {
         let mut state = self.state.lock();
         let holder = state.holder.as_mut().filter(|holder| holder.grant_id == grant_id);
@@ -163,7 +165,8 @@ impl WriteLock {
 }
 
 impl Holder {
-    /// Returns when a waiter may revoke the lock, or `None` if the holder is running and has no total limit.
+    /// Returns when a waiter may revoke the lock, or `None` if one of the holder's requests is running and the holder's
+    /// total lock time is unlimited.
     fn expires_at(&self) -> Option<Instant> {
         let end = self.since.checked_add(self.hold_max);
         end.into_iter().chain(self.idle_deadline).min()

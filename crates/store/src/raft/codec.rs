@@ -32,7 +32,8 @@ pub(crate) struct VoteMessage {
     pub committed: bool,
 }
 
-/// A membership: the voters (two sets in a joint configuration) and a record for every node.
+/// A cluster membership: the voters and a record for every node. During a change of voters (joint consensus), it
+/// contains both the old and the new set of voters.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct MembershipMessage {
     #[prost(message, repeated, tag = "1")]
@@ -243,7 +244,7 @@ pub(crate) fn encode_stored_membership(membership: &Membership, at: &LogId) -> B
     to_membership_message(membership, Some(at)).encode_to_vec().into()
 }
 
-/// The inverse of [`encode_stored_membership`].
+/// Decodes the output of [`encode_stored_membership`].
 pub(crate) fn decode_stored_membership(bytes: &[u8]) -> io::Result<StoredMembership> {
     let message = MembershipMessage::decode(bytes)
         .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("could not decode membership: {e}")))?;

@@ -312,10 +312,10 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
     })
 }
 
-/// Makes `leader` reset the change feed of the whole cluster, and waits until the reset is committed.
+/// Requests that `leader` reset the change feed of the whole cluster, and waits until the reset is committed.
 ///
-/// A quarantined node may have sent wrong rows to its consumers, who may have moved on to other nodes since. No node
-/// can identify those consumers, so all consumers must rebuild their copies.
+/// Before it entered quarantine, this node may have sent incorrect rows to change feed consumers, which may have failed
+/// over to other nodes since. No node can identify those consumers, so all consumers must rebuild their copies.
 pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
     let mut control = ControlClient::new(raft_node.dialer.clone(), leader.clone());
     let request = ControlRequestKind::ResetFeed(ResetFeed {});
@@ -395,7 +395,7 @@ impl HealthPoller {
             // An error means that the peer is down, partitioned, or running a version that does not support this
             // request.
             let response = response
-                .inspect_err(|error| debug!(peer = %id, %error, "could not fetch state hashes"))
+                .inspect_err(|error| debug!(peer = %id, %error, "could not fetch health report from peer"))
                 .ok()?;
             let clock_offset_us = clocks.estimate_peer_offset_us(sent_us, response.clock_us);
             let report = HealthReport {
@@ -417,7 +417,7 @@ async fn fetch_state_hashes(control: &mut ControlClient) -> io::Result<StateHash
         .await?
     {
         ControlResponseKind::StateHashes(response) => Ok(response),
-        _ => Err(messages::invalid_data("unexpected response to state hashes request")),
+        _ => Err(messages::invalid_data("unexpected response to health report request")),
     }
 }
 

@@ -124,7 +124,8 @@ fn has_leader_lost_entry(state: &LogStatus, term: u64, local: Position, applied:
     !is_deposed && local.index <= committed.max(applied)
 }
 
-/// The index that each peer has acknowledged to this node, in the latest term in which this node was its leader.
+/// For each peer, the highest log index that the peer has acknowledged to this node. Only the latest term in which this
+/// node was the peer's leader is kept.
 #[derive(Debug, Default)]
 pub(crate) struct AckedIndexes(Mutex<BTreeMap<u64, Acknowledgment>>);
 
@@ -158,8 +159,8 @@ impl AckedIndexes {
 /// A follower acknowledges entries only after fsyncing them, and a leader never truncates them within its term. A
 /// follower that restarts with a shorter log in the same term has therefore lost durable data, because its data
 /// directory was restored from an old copy or its disk ignored an fsync. The follower must not vote or acknowledge
-/// entries again, because the lost entries counted toward a quorum. An openraft leader also asserts that this never
-/// happens.
+/// entries again, because the lost entries counted toward a quorum. An openraft leader also asserts that a follower
+/// never loses acknowledged entries.
 ///
 /// See the Raft dissertation, §3.8, "Persisted state and server restarts".
 #[derive(Debug)]

@@ -41,11 +41,12 @@ const APPEND_BYTES_MAX: usize = 512 * 1024;
 /// to apply them.
 const STREAM_BATCH_ENTRIES: u64 = 128;
 
-/// Maximum size of the entry cache. It holds about one second of writes at full load. On a small node, the cache is
-/// limited to a quarter of [`Share::Caches`].
+/// Maximum size of the entry cache, enough for about one second of writes at full load. On a node with little memory,
+/// the cache is further limited to a quarter of the memory budget for caches ([`Share::Caches`]).
 const CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Maximum number of cached entries, enough for a follower that lags by one or two fsyncs.
+/// Maximum number of cached entries. This is enough to serve a follower that lags by one or two batches of fsynced
+/// entries.
 const CACHE_ENTRIES_MAX: usize = 8_192;
 
 /// The Raft log, its entry cache, and a handle for syncing the database before a purge.
@@ -411,7 +412,7 @@ pub(crate) struct EntryCache {
 struct CacheState {
     entries: VecDeque<RaftEntry>,
     bytes: usize,
-    /// Follows `bytes` after each append.
+    /// The cache's memory reservation, which is resized to `bytes` after each append.
     memory: Reservation,
 }
 

@@ -227,9 +227,9 @@ impl RaftNode {
         }
         // Promote one learner at a time, so that a promotion cannot cause the cluster to lose its quorum.
         if let Some(id) = find_promotable_learner(&metrics) {
-            // A matching log is not enough, so also wait until the learner has applied the log. The log may contain a
-            // `/boot` entry whose database file the learner never received. The learner then does not have the data
-            // until it has resynced.
+            // Even if the learner's log matches the leader's, wait until the learner has also applied that log. The log
+            // may contain a `/boot` entry whose database file the learner never received. The learner then does not
+            // have the data until it has resynced.
             let (last, membership) = (metrics.last_log_index, metrics.membership_config.membership());
             let Some(candidate) = membership.get_node(&id).map(|record| peer(id, record)) else {
                 return;
@@ -386,8 +386,8 @@ impl RaftNode {
         Err(Error::NotLeader { leader: self.leader() })
     }
 
-    /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum, as weak
-    /// reads require.
+    /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum. Reads at
+    /// consistency level `weak` require this check.
     pub(crate) fn ensure_leader(&self) -> Result<(), Error> {
         if self.check_leadership()? {
             return Ok(());
@@ -395,8 +395,8 @@ impl RaftNode {
         Err(Error::NotLeader { leader: self.leader() })
     }
 
-    /// Returns the metrics if this node is the leader and has had recent contact with a quorum, or [`Error::NotLeader`]
-    /// otherwise.
+    /// Returns openraft's metrics if this node is the leader and has had recent contact with a quorum, or
+    /// [`Error::NotLeader`] otherwise.
     fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
         let metrics = self.metrics();
         if is_elected(&metrics) && self.has_quorum_contact(&metrics) {
@@ -435,8 +435,9 @@ async fn change_membership_under_lock(
         .map_err(|e| Error::Stopped(e.to_string()))?;
     let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
     loop {
-        // A removed node can still be elected, in order to commit its own removal. Requesting a change from such a
-        // leader makes openraft panic in debug builds. Nothing has been appended at this point.
+        // A node that is being removed can still be elected, so that it can commit its own removal. Requesting a
+        // membership change from such a leader makes openraft panic in debug builds, so reject the change first.
+        // Nothing has been appended at this point.
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
@@ -467,7 +468,7 @@ pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) ->
         ChangeMembershipError::EmptyMembership(_) => "a cluster needs at least one voter",
         ChangeMembershipError::LearnerNotFound(_) => "the node is no longer a member",
         ChangeMembershipError::UnsupportedMembershipTransition(_) | ChangeMembershipError::NodeMetadataChanged(_) => {
-            "the membership was changed concurrently; check it and try again"
+            "the membership was changed concurrently; check the current members and try again"
         }
     };
     text.to_owned()
@@ -544,8 +545,8 @@ pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
 
 /// Returns whether this node was elected and knows of no newer leader.
 ///
-/// openraft still reports a node as its own leader after it was removed or shut down, so this also checks the server
-/// state.
+/// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
+/// checks that the node's Raft role (openraft's server state) is leader.
 pub(crate) fn is_elected(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.state == ServerState::Leader
 }
@@ -562,8 +563,8 @@ pub(crate) fn has_other_voters(membership: &Membership, me: NodeId) -> bool {
     membership.voter_ids().any(|voter| voter != me.0)
 }
 
-/// Returns the leader according to the metrics. Returns `None` if the metrics name this node but [`is_elected`] is
-/// false.
+/// Returns the leader according to openraft's metrics. Returns `None` if the metrics name this node but [`is_elected`]
+/// is false.
 pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
     let id = metrics.current_leader?;
     if id == metrics.id && !is_elected(metrics) {

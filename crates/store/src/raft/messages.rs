@@ -88,7 +88,8 @@ pub(crate) struct AppendMessage {
 pub(crate) struct AppendResponse {
     #[prost(enumeration = "AppendKind", tag = "1")]
     pub kind: i32,
-    /// The matched or conflicting position.
+    /// The position through which the receiver's log matches the leader's or, for `Conflict`, the position at which the
+    /// logs differ. Not set in every response.
     #[prost(message, optional, tag = "2")]
     pub position: Option<Position>,
     #[prost(message, optional, tag = "3")]
@@ -103,7 +104,8 @@ pub(crate) enum AppendKind {
     Success = 1,
     /// The receiver has fsynced the entries through `position`.
     Partial = 2,
-    /// The receiver's log does not match at `position`, which is the request's previous position.
+    /// The receiver's log does not match at `position`, which is the position of the entry that precedes the request's
+    /// entries (`prevLogIndex` in the Raft paper).
     Conflict = 3,
     /// The receiver's `vote` is higher than the sender's vote.
     HigherVote = 4,
@@ -136,7 +138,7 @@ pub(crate) enum ControlRequestKind {
     Vote(VoteRequestMessage),
     #[prost(message, tag = "2")]
     PreVote(VoteRequestMessage),
-    /// An append without entries.
+    /// A heartbeat, i.e. an append request without entries.
     #[prost(message, tag = "3")]
     Heartbeat(AppendMessage),
     #[prost(message, tag = "4")]
@@ -147,7 +149,7 @@ pub(crate) enum ControlRequestKind {
     /// Requests the receiver's health report, including its state hashes.
     #[prost(message, tag = "6")]
     StateHashes(StateHashesRequest),
-    /// Requests the leader to commit an entry that resets the change feed.
+    /// Requests that the leader commit an entry that resets the change feed.
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
 }
@@ -279,7 +281,7 @@ pub(crate) struct TransferResponse {
     pub rejection: String,
 }
 
-/// A frame on a bulk stream.
+/// A frame on a bulk stream, which transfers a whole database.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct BulkFrame {
     #[prost(oneof = "BulkFrameKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
@@ -303,7 +305,7 @@ pub(crate) enum BulkFrameKind {
     /// Requests the other node's database. That node responds with a normal snapshot transfer or with `Rejected`.
     #[prost(message, tag = "5")]
     Resync(ResyncRequest),
-    /// The node will not send its database, or the rest of it. Contains the reason.
+    /// The sender rejects the request for its database, or aborts a transfer in progress. Contains the reason.
     #[prost(string, tag = "6")]
     Rejected(String),
     /// A DEFLATE-compressed chunk of the database file.
@@ -514,7 +516,8 @@ pub(crate) fn to_stream_response(result: &Result<Option<LogId>, StreamAppendErro
     }
 }
 
-/// The inverse of [`to_stream_response`]. Returns `InvalidData` for a response that is not valid on an append stream.
+/// Converts a response back to openraft's result, reversing [`to_stream_response`]. Returns `InvalidData` for a
+/// response that is not valid on an append stream.
 pub(crate) fn from_stream_response(
     message: AppendResponse,
 ) -> io::Result<Result<Option<LogId>, StreamAppendError<TypeConfig>>> {

@@ -60,8 +60,8 @@ use crate::raft::state_machine::StateMachine;
 mod tests;
 
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
-/// For each proposal of a batch, in order: its log position and reply once it is applied, or the reason why it failed.
-/// The stream ends early if Raft stops.
+/// The results of a proposed batch, one per proposal and in order. Each result is either the entry's log position and
+/// its reply after it is applied, or an error. The stream ends early if Raft stops.
 pub(crate) type ProposalResults = BoxStream<'static, Result<(Position, WriteReply), Error>>;
 pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 
@@ -83,9 +83,9 @@ pub(crate) struct RaftNode {
     id: NodeId,
     raft: Raft,
     metrics: WatchReceiverOf<TypeConfig, RaftMetrics>,
-    /// Confirms read indexes while this node is the leader.
+    /// Batches linearizable reads while this node is the leader, and confirms leadership once per batch.
     leader_rounds: Arc<ConfirmationRounds<LeaderReadIndex>>,
-    /// Fetches read indexes from the leader while this node is a follower.
+    /// Batches linearizable reads while this node is a follower, and fetches one read index from the leader per batch.
     follower_rounds: Arc<ConfirmationRounds<FollowerReadIndex>>,
     leader_contact: Mutex<LeaderContactState>,
     log_check: LogConsistencyCheck,
@@ -155,8 +155,8 @@ impl RaftNode {
 
     /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
     ///
-    /// openraft alone is not sufficient for this. It keeps reporting the leader of the current term until another
-    /// leader is elected, which never happens after quorum loss.
+    /// openraft's own view is not sufficient, because openraft keeps reporting the leader of the current term until
+    /// another leader is elected, which never happens after quorum loss.
     pub(crate) fn leader(&self) -> Option<Peer> {
         self.with_metrics(|metrics| {
             let leader = membership::leader(metrics)?;
@@ -198,7 +198,8 @@ impl RaftNode {
         last_active.is_some_and(|at| at.elapsed() < self.contact_timeout())
     }
 
-    /// Updates `last_led_at` if this node is the leader and in contact with a quorum. Called periodically.
+    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
+    /// the case now. Called periodically.
     pub(crate) fn record_leadership(&self) {
         if self.with_metrics(|metrics| membership::is_elected(metrics) && self.has_quorum_contact(metrics)) {
             self.leader_contact.lock().last_led_at = Some(Instant::now());
@@ -597,8 +598,8 @@ pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
         // The write was definitely not appended.
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
             ForwardReason::LeadershipTransfer => Error::TransferInProgress,
-            // After `LeaseExpired`, this node is still nominally the leader. The returned error must not redirect the
-            // client back to this node, and it does not, because openraft names no leader in that case.
+            // After `LeaseExpired`, this node is still nominally the leader, but the error must not redirect the client
+            // back to this node. openraft names no leader in that case, so the error contains no redirect.
             ForwardReason::LeaseExpired | ForwardReason::NotLeader => Error::NotLeader {
                 leader: forwarded_leader(&forward),
             },

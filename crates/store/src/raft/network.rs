@@ -148,7 +148,7 @@ impl RaftPeerClient {
     /// Opens a pipelined stream and sends the requests from `input` on it. Returns `None` if there is nothing to send.
     ///
     /// The first request is taken from `input` before connecting. openraft implements its retry backoff by delaying
-    /// that request, so connecting first would busy-loop on a peer that is down.
+    /// that request, so connecting first would cause a busy loop while the peer is down.
     async fn open_pipeline<S>(&self, mut input: S) -> Result<Option<AppendPipeline>, RpcError>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -428,7 +428,8 @@ impl SendWindow {
         }
     }
 
-    /// Releases the oldest request after its response has arrived. Returns false if no request was in flight.
+    /// Frees the window capacity of the oldest request after its response has arrived. Returns false if no request was
+    /// in flight.
     fn release_oldest(&self) -> bool {
         let cost = self.in_flight.lock().pop_front();
         self.free.add_permits(cost.unwrap_or(0));

@@ -129,7 +129,8 @@ impl NodeProgress {
     pub(super) fn record_snapshot(&self, at: Option<Position>) {
         let Some(at) = at else { return };
         self.last_snapshot.send_if_modified(|last| {
-            // A local snapshot can be reported after a newer snapshot was installed.
+            // Keep only the highest index, because a local snapshot can be reported after a newer snapshot from the
+            // leader was installed.
             let newer = last.1 < at.index;
             if newer {
                 *last = (at.term, at.index);
@@ -139,11 +140,11 @@ impl NodeProgress {
     }
 
     /// Handles a failure of the write connection. Enters quarantine if the database is corrupt and another voter can
-    /// supply a copy.
+    /// supply a copy. Ignores an interrupt if the node is already in quarantine.
     ///
     /// # Errors
     ///
-    /// Otherwise returns the reason with which the caller must stop the node (invariant D4).
+    /// For any other failure, returns the reason with which the caller must stop the node (invariant D4).
     pub(crate) fn quarantine_if_corrupt(
         &self,
         error: &sqlite::Error,
@@ -167,7 +168,8 @@ impl NodeProgress {
     /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
     /// on a diverged database, and a resync replaces that database anyway.
     pub(crate) fn interrupt_if_quarantined(&self) {
-        // A resync needs this lock to publish its new connection, so that connection is never interrupted by mistake.
+        // Keep the `applying` lock while interrupting. A resync needs the same lock to publish its new write
+        // connection, so the new connection cannot be interrupted by mistake.
         let applying = self.apply_status.applying.lock();
         if applying.is_some() && self.health.quarantine.is_active() {
             self.apply_status.interrupt.lock().request();

@@ -68,8 +68,8 @@ impl Proposal {
         &self.bytes
     }
 
-    /// Returns the size that counts toward all memory limits. Actual memory use is about twice this, because the
-    /// proposal is stored both encoded and decoded.
+    /// Returns the size in bytes that counts toward all memory limits. Actual memory use is about twice this, because
+    /// the proposal is stored both encoded and decoded.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len() + self.command.overhead_bytes()
     }

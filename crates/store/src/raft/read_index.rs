@@ -30,7 +30,7 @@ use crate::supervisor::restart_on_panic;
 /// Timeout for a follower's request to the leader, which includes the leader's own quorum round trip.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Timeout for a round, so that a stuck round does not delay later reads indefinitely.
+/// Timeout for one round of leadership confirmation, so that a stuck round does not delay later reads indefinitely.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean

@@ -157,9 +157,9 @@ pub(crate) async fn run_timer(raft_node: Arc<RaftNode>) {
 /// What [`run_timer`] has to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TimerMode {
-    /// Nothing, until the leader or the membership changes.
+    /// Wait until the leader or the membership changes.
     Idle,
-    /// This node is the leader and has followers.
+    /// Send heartbeats, because this node is the leader and has followers.
     SendHeartbeats,
     /// This node is a follower, and no election is due for the given duration.
     AwaitHeartbeat(Duration),

@@ -145,9 +145,9 @@ pub(crate) fn into_generation(data: SnapshotData, databases: &Databases) -> Resu
     while let Some(chunk) = read_next_chunk(&mut pinned)? {
         incoming.write(&chunk)?;
     }
-    let digest = pinned
-        .digest()
-        .ok_or_else(|| Error::Stopped("source database is shorter than expected".to_owned()))?;
+    let digest = pinned.digest().ok_or_else(|| {
+        Error::Stopped("could not copy the source database: the database is shorter than expected".to_owned())
+    })?;
     Ok(incoming.finish(
         StreamSummary {
             digest,
@@ -258,7 +258,7 @@ impl SnapshotSender {
         let pinned = send_load_data(duplex, pinned, options.runner).await?;
         let digest = pinned
             .digest()
-            .ok_or_else(|| messages::invalid_data("database is shorter than expected"))?;
+            .ok_or_else(|| messages::invalid_data("could not send database: the database is shorter than expected"))?;
         let through = pinned.position().map_or(0, |at| at.index);
         // Unpin the database now, so that the WAL does not keep growing while the receiver installs it.
         drop(pinned);
@@ -450,8 +450,9 @@ async fn receive_and_install(
     let last_membership = codec::decode_stored_membership(&header.membership)?;
     let source = NodeId(vote.leader_id.voted_for);
     let (received, last) = receive_database(raft_node, duplex, header, source).await?;
-    // A snapshot also ends a quarantine. Unlike a resync, it must proceed even if the reset is not committed yet,
-    // because the leader may need this node for a quorum.
+    // Installing a snapshot also ends a quarantine, so request a reset of the change feed first. Unlike a resync, the
+    // installation must proceed even if the reset is not committed yet, because the leader may need this node for a
+    // quorum.
     if raft_node.progress.health.quarantine.is_active()
         && let Some(leader) = raft_node.leader()
         && let Err(error) = control::request_feed_reset(raft_node, &leader).await
@@ -515,7 +516,7 @@ async fn receive_database(
         .ok_or_else(|| messages::invalid_data("snapshot header is missing the log position"))?;
     info!(bytes = header.bytes, index = position.index, "receiving database");
     let changes_from = match raft_node.progress.health.quarantine.is_active() {
-        // A quarantined node's captured changes may be as wrong as its data, so request all of them.
+        // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
         true => 0,
         false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),
     };
@@ -625,7 +626,8 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
     };
     let (pending, position) = receive_database(raft_node, &mut duplex, header, leader.id).await?;
     if raft_node.progress.health.quarantine.is_active() {
-        // The quarantine survives a crash, so ending it only after the reset guarantees that the reset is not lost.
+        // Reset the change feed before ending the quarantine. The quarantine survives a crash, so a crash cannot cause
+        // the reset to be skipped.
         control::request_feed_reset(raft_node, leader).await?;
     } else {
         abandon_blocked_entry(raft_node, leader)?;
@@ -643,7 +645,9 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
 /// and wakes the paused state machine, which then drops its batch.
 fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
     let Some(index) = raft_node.progress.apply_wait.blocked_index() else {
-        return Err(io::Error::other("the blocked entry was applied during the transfer"));
+        return Err(io::Error::other(
+            "resync is no longer needed: the blocked entry was applied during the transfer",
+        ));
     };
     let reason = format!(
         "this node cannot apply entry {index} and is replacing its database with a copy from {}, which has applied it",

@@ -333,7 +333,9 @@ impl StateMachine {
         while next <= last {
             let entries = self.entry_source.log.read_entries(next, last + 1, BATCH_BYTES_MAX)?;
             let Some(end) = entries.last() else {
-                return Err(io::Error::other(format!("entry {next} is not in the log")));
+                return Err(io::Error::other(format!(
+                    "could not apply entry {next}: the entry is not in the Raft log"
+                )));
             };
             next = end.log_id.index + 1;
             let mut batch = Batch::default();
@@ -473,7 +475,8 @@ fn requests_verification(entry: &RaftEntry) -> bool {
     matches!(command_action(entry), Some(CommandAction::Verify(_)))
 }
 
-/// Returns the action of `entry`, or `None` if the entry has no effect.
+/// Returns the action of `entry`, or `None` if the entry is not a command, is empty, or is not at the log position for
+/// which the leader executed it.
 pub(crate) fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
     match &entry.payload {
         EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
@@ -488,12 +491,13 @@ struct FailedBatch {
     error: sqlite::Error,
     /// The database's applied state after the failure.
     state: LastApplied,
-    /// The entries that have no reply yet, and their responders. Must not be dropped until the stop or quarantine
-    /// reason is set, because the waiting requests read that reason when their responders are dropped.
+    /// The entries that have no reply yet, and their responders (the channels to the waiting requests). Must not be
+    /// dropped until the stop or quarantine reason is set, because the waiting requests read that reason when their
+    /// responders are dropped.
     rest: Batch,
 }
 
-/// The committed entries for one SQLite transaction, and their responders.
+/// The committed entries for one SQLite transaction, and the channels on which their replies are sent.
 #[derive(Default)]
 struct Batch {
     entries: Vec<apply::Entry>,

@@ -46,7 +46,7 @@ const REPLACE_FILE_HINT: &str = "check the disk, then restore this file from a c
 const RESTORE_LOG_HINT: &str =
     "restore this node's own log, or move the data directory to a safe place and rejoin the node with an empty one";
 const RESTORE_IDENTITY_HINT: &str =
-    "restore the file from a copy, or move the data directory elsewhere and rejoin the node";
+    "restore the file from a copy, or move the data directory elsewhere and rejoin the node with an empty one";
 const RESTORE_LOG_AND_DATABASE_HINT: &str = "restore the log and the database from the same point in time, or move the data directory to a safe place and \
      rejoin the node with an empty one";
 
@@ -61,7 +61,8 @@ pub enum CheckedComponent {
     BootstrapReservation,
     /// The log's segments, records and vote.
     Log,
-    /// The file that names the current database generation.
+    /// The file that names the current database generation, i.e. the numbered directory that contains the database in
+    /// use.
     Pointer,
     /// The file that marks the current database as corrupt or diverged.
     Quarantine,
@@ -405,7 +406,7 @@ fn check_database(dir: &Path, listener: &Arc<dyn CheckListener>) -> Result<Optio
     };
     listener.on_finding(intact_finding(
         CheckedComponent::Pointer,
-        format!("database {number} is the current database"),
+        format!("database generation {number} is the current database"),
     ));
     check_quarantine(dir, number, listener.as_ref())?;
     check_wal(&path, listener.as_ref())?;
@@ -452,15 +453,15 @@ fn check_quarantine(dir: &Path, number: u64, listener: &dyn CheckListener) -> Re
         Ok(None) => intact_finding(CheckedComponent::Quarantine, "not in quarantine"),
         Ok(Some((generation, reason))) if generation == number => {
             let text = format!(
-                "database {number} is quarantined and serves no requests until it has resynced from the leader: \
-                 {reason}"
+                "database generation {number} is quarantined and serves no requests until it has resynced from the \
+                 leader: {reason}"
             );
             note_finding(CheckedComponent::Quarantine, text)
         }
         Ok(Some((generation, _))) => {
             let text = format!(
-                "the quarantine file refers to database {generation}, which has been replaced: the next startup \
-                 removes the file"
+                "the quarantine file refers to database generation {generation}, which has been replaced: the next \
+                 startup removes the file"
             );
             note_finding(CheckedComponent::Leftovers, text)
         }
@@ -632,7 +633,7 @@ fn describe_log_end(applied: Option<Position>, log: &CheckedLog) -> String {
     } else {
         format!(
             "the log ends at entry {last}, but the database has applied entry {applied}; at the next startup, the \
-             log will restart after that entry"
+             log will restart after entry {applied}"
         )
     }
 }

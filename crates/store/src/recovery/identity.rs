@@ -110,7 +110,8 @@ impl NodeIdentity {
         });
         let mut former_clusters = self.former_clusters;
         let recovered_from = membership::cluster_id(last);
-        // This runs again if the node crashes before the recovery completes, so it must be idempotent.
+        // This function runs again if the node crashes before the recovery completes, so avoid adding the cluster ID
+        // twice.
         if !former_clusters.contains(&recovered_from) {
             former_clusters.push(recovered_from);
         }

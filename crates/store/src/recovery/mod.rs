@@ -78,7 +78,9 @@ pub(crate) async fn reconcile(
     let last = log.status().last.map_or(0, |at| at.index);
     info!(
         applied = at.index,
-        last, "Raft log does not contain the database's last applied entry; restarting the log after that entry"
+        last,
+        "Raft log does not contain the database's last applied entry; resetting the log to continue after that \
+             entry"
     );
     executor.make_durable_through(at).await.map_err(io_context(format!(
         "could not make the database durable through entry {}",
@@ -97,7 +99,7 @@ pub(crate) struct LogAndDatabase<'a> {
     pub purged: Option<Position>,
     /// The term of the stored vote, or 0 if there is none.
     pub vote_term: u64,
-    /// The term of the log entry at the applied index, if the log contains that index.
+    /// The term of the log entry at the applied index, or `None` if the log does not contain that index.
     pub log_term: Option<u64>,
     /// The last applied entry.
     pub applied: Option<Position>,
@@ -152,8 +154,9 @@ fn describe_stale_vote(vote_term: u64, at: Position) -> String {
     )
 }
 
-/// Ensures that the stored vote is not from an earlier term than the last applied entry, `at`. If it is, a cluster's
-/// only voter stores a new vote in the entry's term, and any other node fails to start.
+/// Ensures that the stored Raft vote is not from an earlier term than the last applied entry, `at`. If the vote is
+/// older, a node that is its cluster's only voter repairs it by voting for itself in the entry's term. Any other node
+/// fails to start.
 async fn ensure_vote_is_current(
     dir: &Path,
     id: NodeId,
@@ -161,11 +164,14 @@ async fn ensure_vote_is_current(
     at: Position,
     applied: &LastApplied,
 ) -> Result<(), Error> {
-    let vote_term = log_storage::voted_term(&log.status()).map_err(io_context("could not read the vote"))?;
+    let vote_term =
+        log_storage::voted_term(&log.status()).map_err(io_context("could not read the stored Raft vote"))?;
     if vote_term >= at.term {
         return Ok(());
     }
-    if has_other_voters(id, applied.membership.as_deref()).map_err(io_context("could not read the membership"))? {
+    if has_other_voters(id, applied.membership.as_deref())
+        .map_err(io_context("could not read the cluster membership"))?
+    {
         return Err(invalid_data_dir(dir, describe_stale_vote(vote_term, at)));
     }
     warn!(
@@ -175,13 +181,14 @@ async fn ensure_vote_is_current(
     );
     log_storage::vote_for_self(log, id, at.term)
         .await
-        .map_err(io_context(format!("could not save a vote in term {}", at.term)))
+        .map_err(io_context(format!("could not save a Raft vote in term {}", at.term)))
 }
 
 /// Returns whether `applied`, the encoded form of the last applied membership, has a voter other than `id`.
 ///
-/// Memberships that are only in the log are not considered. This is sufficient if the log is behind the database, e.g.
-/// if its vote is from an earlier term, because such a log cannot contain a newer membership.
+/// Memberships that are in the log but have not been applied are ignored. This is safe if the log is behind the
+/// database, e.g. if the log's stored vote is from an earlier term than the last applied entry, because such a log
+/// cannot contain a newer membership.
 pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result<bool> {
     let stored = applied.map(codec::decode_stored_membership).transpose()?;
     Ok(stored.is_some_and(|stored| membership::has_other_voters(stored.membership(), id)))
@@ -223,12 +230,14 @@ impl<'a> DatabaseRecovery<'a> {
         }
     }
 
-    /// Checks that the database includes all entries that were purged from the log, and returns `applier` if so.
-    /// Requests a verification if another program has opened the database.
+    /// Checks that the database includes all entries that were purged from the log, and returns `applier` if so. If
+    /// another program (e.g. the `sqlite3` shell) has opened the database, also requests a verification, which compares
+    /// the nodes' content hashes.
     ///
     /// # Errors
     ///
-    /// Returns [`sqlite::Error::CorruptDatabase`] if the database ends before the log begins.
+    /// Returns [`sqlite::Error::CorruptDatabase`] if entries are missing between the last applied entry and the start
+    /// of the log.
     pub(crate) fn validate(&self, applier: Applier) -> Result<Applier, sqlite::Error> {
         if let Some(message) = describe_log_gap(self.log.status().purged, applier.applied().position) {
             return Err(sqlite::Error::CorruptDatabase {
@@ -305,7 +314,8 @@ impl<'a> DatabaseRecovery<'a> {
         );
         self.health.quarantine.enter(generation.number(), &reason);
         // If the old database was already quarantined, `enter` did nothing and the quarantine file still names the old
-        // generation. Rewrite the file so that it names the placeholder.
+        // database's generation (its numbered directory). Rewrite the file so that it names the placeholder's
+        // generation.
         self.health.quarantine.persist(generation.number());
         Ok(())
     }
@@ -315,8 +325,8 @@ impl<'a> DatabaseRecovery<'a> {
 fn only_voter_hint(database: &Path) -> String {
     format!(
         "this node is the only voter, so it cannot resync: move the data directory to a safe place, start the node \
-         with an empty data directory, and load a backup; or load what remains in this file with curl -XPOST \
-         localhost:4001/boot --data-binary @{}",
+         with an empty data directory, and load a backup; or try to salvage the remaining data by importing this \
+         file with curl -XPOST localhost:4001/boot --data-binary @{}",
         database.display()
     )
 }

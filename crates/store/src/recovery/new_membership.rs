@@ -12,7 +12,8 @@
 //! in its log, whether or not they were committed before.
 //!
 //! If no node can apply a committed entry, the operator can also discard the end of the log
-//! ([`RecoveryMember::discard_from`]). This is the only way to drop a committed entry, and it always starts a new cluster.
+//! ([`RecoveryMember::discard_from`]). This is the only way to drop a committed entry, and it always starts a new
+//! cluster.
 //!
 //! An operator can give the same membership to several nodes, and each node changes its log independently. Their logs
 //! may end differently, and the election must still select the most up-to-date log. Each recovery therefore increases
@@ -77,7 +78,8 @@ pub(crate) async fn force_new_membership(
     config: &Config,
     quarantine: Option<String>,
 ) -> Result<NodeIdentity, Error> {
-    let last = log_storage::last_membership(log, applied).map_err(io_context("could not read the last membership"))?;
+    let last = log_storage::last_membership(log, applied)
+        .map_err(io_context("could not read the latest cluster membership"))?;
     let state = log.status();
     let (Some(members), Some(last), Some(end)) = (&config.recovery, last, state.last.or(state.purged)) else {
         warn!("skipping recovery because this node has never been part of a cluster");
@@ -92,7 +94,7 @@ pub(crate) async fn force_new_membership(
     if let Some(reason) = quarantine.filter(|_| members.iter().filter(|member| member.voter).count() == 1) {
         let what = format!(
             "contains a corrupt or diverged database, and there would be no other voter to resync from; recover the \
-             cluster from another node: {reason}"
+             cluster from another node (quarantine reason: {reason})"
         );
         return Err(invalid_data_dir(&config.dir, what));
     }
@@ -103,11 +105,12 @@ pub(crate) async fn force_new_membership(
         Some(first) => find_last_kept_entry(&config.dir, log, applied, first.index)?,
         None => end,
     };
-    // The log never truncates entries that it knows to be committed. The vote makes the lower commit index durable.
+    // The log never truncates entries that it knows to be committed, so lower its commit index to the last kept entry
+    // first. Saving the vote below also makes the lowered commit index durable.
     log.save_committed(state.committed.min(Some(last_kept)));
     log_storage::vote_for_self(log, me, vote_term)
         .await
-        .map_err(io_context("could not save a vote"))?;
+        .map_err(io_context("could not save a Raft vote"))?;
     let identity = identity.switch_after_recovery(me, &last, config)?;
     if last_kept != end {
         warn!(first = last_kept.index + 1, last = end.index, "discarding log entries");
@@ -131,11 +134,12 @@ pub(crate) async fn force_new_membership(
     Ok(identity)
 }
 
-/// Returns the first entry to discard, unless a completed recovery has already replaced that entry. `end` is the last
-/// entry of the log.
+/// Returns the first entry that the operator wants discarded. Returns `None` if no discard was requested, or if a
+/// completed recovery has already replaced that entry. `end` is the last entry of the log.
 fn find_pending_discard(members: &[RecoveryMember], log: &log::Log, end: Position) -> Option<Position> {
     let [only] = members else { return None };
-    // The log ends before the entry after a crash between the truncation and the new membership.
+    // If the log ends before the requested entry, an earlier recovery crashed after it truncated the log but before it
+    // appended the new membership. That recovery still has to be completed.
     only.discard_from
         .filter(|first| log.position_at(first.index) == Some(*first) || end.index < first.index)
 }
@@ -251,12 +255,13 @@ pub struct RecoveryPreview {
     pub id: NodeId,
     /// The last members that the node knows about.
     pub members: Vec<ClusterMember>,
-    /// The first and last log entry that would be discarded, if any.
+    /// The first and last of the log entries that the recovery would discard, or `None` if it would discard nothing.
     pub discarded: Option<(Position, Position)>,
 }
 
-/// Inspects a stopped node, for a recovery that discards the log entries from index `discard_from` on. Opens the log and
-/// the database in the same way as a normal startup.
+/// Inspects a stopped node and reports what a recovery would start from. If `discard_from` is set, also reports the log
+/// entries that would be discarded, beginning at that index. Opens the log and the database in the same way as a normal
+/// startup.
 ///
 /// # Errors
 ///
@@ -276,7 +281,7 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
     let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
     let last = log_storage::last_membership(&log, &applier.applied())
-        .map_err(io_context("could not read the last membership"))?;
+        .map_err(io_context("could not read the latest cluster membership"))?;
     let find_discarded = |index| {
         find_last_kept_entry(dir, &log, &applier.applied(), index)?;
         let discarded = log.position_at(index).zip(log.status().last);

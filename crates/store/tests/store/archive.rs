@@ -28,7 +28,7 @@ fn take_base_backup(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
     Ok((index, bytes))
 }
 
-/// Returns all segments after the entry at `index`.
+/// Returns the log archive segments that contain the entries after `index`.
 async fn read_segments_after(node: &Node, mut index: u64) -> Vec<ArchiveSegment> {
     let mut segments = Vec::new();
     loop {
@@ -178,7 +178,8 @@ async fn replay_is_checked_against_verified_content_hashes() {
         let known = || node.status().health.content.filter(|mark| mark.index >= index);
         verified.push(wait_for("a verification", known).await.index);
     }
-    // A segment includes a verification's content hash only if entries follow that verification, so write one more.
+    // A segment includes a verification's content hash only if entries follow that verification, so write one more
+    // entry.
     execute_ok(&node, &["INSERT INTO t VALUES(2)"]).await;
     let mut segments = read_segments_after(&node, base_index).await;
     let contents = |segments: &[ArchiveSegment]| segments.last().expect("one").content_hashes.clone();

@@ -1,4 +1,4 @@
-//! Tests that retained row changes are transferred along with a snapshot.
+//! Tests that a Raft snapshot also transfers the row changes that are retained for the change feed.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use command::entry::SettingsChange;

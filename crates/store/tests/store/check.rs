@@ -1,4 +1,5 @@
-//! Tests that the offline check reports the problems that would prevent startup, and nothing on a healthy node.
+//! Tests that the offline check of a data directory reports the problems that would prevent startup, and reports no
+//! problems for a healthy node.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::collections::BTreeMap;
@@ -142,7 +143,7 @@ async fn check_names_the_corrupt_file_and_offset() {
         let found = find_corruption(&dir);
         fs::write(&path, &bytes).expect("writable");
         if bytes[at] == 0 && part == CheckedComponent::Log && offset.is_none() {
-            // There is no data to corrupt beyond the last record.
+            // The flipped byte is in the unused space after the log's last record, so the check must find nothing.
             assert_eq!(found, [], "{name} at {at}");
             continue;
         }

@@ -37,7 +37,8 @@ async fn follower_redirects_writes_and_serves_linearizable_reads() {
         &["CREATE TABLE t(id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES(1)"],
     )
     .await;
-    // The other follower is enough for a quorum, so this one may not have heard from the leader yet.
+    // The leader and the other follower form a quorum, so `follower` may not have received a message from the leader
+    // yet.
     wait_for("a known leader", || follower.leader()).await;
     let Err(Error::NotLeader { leader: Some(reported) }) = execute(&follower, &["INSERT INTO t VALUES(2)"]).await
     else {

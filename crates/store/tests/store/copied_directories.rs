@@ -138,8 +138,8 @@ async fn node_stops_and_keeps_a_committed_entry_that_the_new_leader_lost() {
     }
     cluster.nodes.clear();
     drop((leader, restarted));
-    // Form a quorum of two nodes that do not have the row. Only one follower has the row, so roll that follower back to
-    // an older copy of its data.
+    // Form a quorum from the two followers, neither of which may have the row. `second` was stopped before the insert.
+    // `first` has the row, so roll it back to an older copy of its data.
     for name in ["log", "db"] {
         restore_old_copy(&first.dir, name);
     }

@@ -157,7 +157,8 @@ fn configure_frequent_checkpoints(config: &mut Config) {
     config.snapshot_wal_bytes = 40_000;
 }
 
-/// Inserts rows until the database in `dir` is checkpointed. Returns the last index and the row count.
+/// Inserts rows until the database in `dir` is checkpointed. Returns the log index of the last insert and the row
+/// count.
 async fn insert_until_checkpoint(node: &Node, dir: &Path) -> (u64, usize) {
     let floor = database_path(dir).with_file_name("db.sqlite-floor");
     let insert = "INSERT INTO t VALUES(zeroblob(3000))";
@@ -267,7 +268,7 @@ async fn database_without_its_wal_can_be_booted_on_a_new_node() {
     let (node, dir) = (cluster.leader().await, cluster.dirs[0].path());
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;
     insert_until_checkpoint(&node, dir).await;
-    // This row exists only in the WAL once the log is purged.
+    // After the Raft log is purged, the only copy of this row is in SQLite's WAL.
     let last = execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await.index;
     node.take_snapshot(Some(0)).await.unwrap();
     wait_for("a purge", || (node.status().purged >= last).then_some(())).await;

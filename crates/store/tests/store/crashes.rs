@@ -12,8 +12,8 @@ use store::{Error, Node};
 use crate::check::find_corruption;
 use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute_ok, open, read_ids, reopen, wait_for};
 
-/// Number of terms by which the saved `old-log` lags behind the database. Must exceed the term increase caused by one
-/// restart.
+/// Number of Raft terms by which `old-log` (see [`SingleNode::new`]) lags behind the database. Must exceed the term
+/// increase caused by one restart.
 const OLD_LOG_LAG_TERMS: usize = 4;
 
 struct SingleNode {
@@ -243,7 +243,7 @@ async fn append_uncommitted_entry(fixture: &SingleNode, term: u64) {
     let (tx, rx) = tokio::sync::oneshot::channel();
     let record = log::LogRecord {
         position: command::Position { term, index },
-        // A blank entry.
+        // The encoding of a blank Raft entry, which carries no command.
         bytes: vec![0].into(),
     };
     log.append(vec![record], Box::new(|done| tx.send(done).expect("awaited")))

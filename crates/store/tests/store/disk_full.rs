@@ -1,4 +1,4 @@
-//! Tests that a full disk fails the write on a leader, and pauses apply on a follower.
+//! Tests that a full disk makes a write fail on the leader, and makes a follower pause applying entries.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -105,7 +105,8 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
         voter: true,
         discard_from: preview.discarded.map(|(first, _)| first),
     }]);
-    // A second start with the same recovery must keep the writes of the new cluster.
+    // Start the node twice with the same recovery configuration. The second start must not discard the row that was
+    // written after the first start.
     for (id, expected) in [(3, &[1, 3][..]), (4, &[1, 3, 4])] {
         let node = reopen(config.clone(), &Arc::default()).await;
         node.wait_ready(TIMEOUT).await.expect("ready");

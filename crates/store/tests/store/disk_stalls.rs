@@ -105,8 +105,8 @@ async fn writes_survive_disk_stall_longer_than_lease() {
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     cluster.network.stall.set_stalled(true);
     let mut writes = Vec::new();
-    // Keep writing for 1.5 leases. That is longer than the leader's lease, but only half of the time after which a
-    // leader without quorum contact stops accepting writes.
+    // Keep writing for 3 seconds, or 1.5 times the leader's lease. The lease expires during the stall, but a leader
+    // without quorum contact keeps accepting writes for twice as long as the stall lasts.
     let mut ticker = tokio::time::interval(lease / 20);
     for id in 0..30 {
         ticker.tick().await;

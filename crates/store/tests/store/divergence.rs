@@ -18,8 +18,8 @@ use crate::support::{
 const EXPENSIVE_INSERT: &str = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
      SELECT x FROM c WHERE x > 100000 OR length(hex(zeroblob(x))) > 0";
 
-/// Lowers node c's limit on the size of a value, so that node c diverges on expensive writes. In production, all nodes have
-/// the same limits.
+/// Lowers node c's limit on the size of a value, so that [`EXPENSIVE_INSERT`] makes node c diverge. In production, all
+/// nodes have the same limits.
 fn configure_divergence(config: &mut Config) {
     config.effect_hash_entries = 4;
     config.compare_interval = Duration::from_millis(50);
@@ -253,7 +253,8 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     let diverged = elect_leader(&cluster, true).await;
     let intact = node_named(&cluster, "b");
 
-    // Node a is down while the others diverge, and receives the diverged leader's database when it returns.
+    // Node a is down while nodes b and c diverge from each other. When node a returns, it receives a snapshot of the
+    // database of node c, the diverged leader.
     let position = cluster
         .nodes
         .iter()
@@ -291,7 +292,7 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
         assert_eq!(node.status().health.quarantines, 0);
     }
 
-    // An operator resolves the tie.
+    // Resolve the tie as an operator would, by requesting a resync of both diverged nodes.
     for node in [&diverged, &copy] {
         node.request_resync().expect("a peer to resync from");
     }
@@ -320,12 +321,14 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
     let cluster = Cluster::form_with(&["a", "b", "c"], configure).await;
     let leader = elect_leader(&cluster, false).await;
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
-    // The table stays empty on node c, so the recursion never ends there.
+    // This insert exceeds node c's value size limit, so the table stays empty there. The next statement recurses for as
+    // long as the table is empty, and therefore never finishes on node c.
     execute_ok(&leader, &["INSERT INTO t VALUES(length(hex(zeroblob(100000))))"]).await;
     let recursion = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c \
                      WHERE NOT EXISTS (SELECT 1 FROM t)) SELECT max(x) FROM c";
     let last = execute_ok(&leader, &[recursion]).await.index;
-    // Node c waits ten times as long as the slowest batch of another node, which can be long on a busy machine.
+    // Node c gives up on the entry only after ten times the duration of the slowest batch on another node. That can
+    // take long on a busy machine, so use a generous deadline.
     let (node_c, deadline) = (node_named(&cluster, "c"), tokio::time::Instant::now() + 15 * TIMEOUT);
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     while node_c.applied() < last {
@@ -341,7 +344,8 @@ async fn resync_resets_the_change_feed_on_every_node() {
     let cluster = form_diverging_cluster().await;
     let leader = elect_leader(&cluster, false).await;
     leader.enable_change_capture(TIMEOUT).await.expect("captured");
-    // A consumer of node c misses this row, and may continue on any node.
+    // This insert fails on node c, so a change feed consumer on node c misses its rows. The consumer can reconnect to
+    // any node, so every node's feed must report a reset.
     let diverged_at = execute_ok(&leader, &[EXPENSIVE_INSERT]).await.index;
     write_past_next_state_hash(&cluster).await;
     wait_for_resync(&node_named(&cluster, "c")).await;

@@ -38,7 +38,7 @@ async fn node_with_different_flags_uses_cluster_settings() {
         .assert_converged(execute_ok(&leader, &[INSERT_ORPHAN]).await.index)
         .await;
 
-    // Making the node the leader does not change the settings.
+    // The cluster settings stay the same even when node d, whose flags enable foreign keys, becomes the leader.
     leader
         .transfer_leadership(Some("d"), TIMEOUT)
         .await

@@ -8,8 +8,8 @@ use crate::support::{Cluster, execute_ok};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Returns how often the runtime thread of an idle cluster parks in one minute. Time is virtual, so the result does not
-/// depend on the machine's speed.
+/// Returns how often the runtime thread of an idle cluster parks (goes to sleep) in one minute, as a measure of how
+/// often it wakes up. Time is virtual, so the result does not depend on the machine's speed.
 async fn measure_parks_per_minute(names: &[&str]) -> u64 {
     let cluster = Cluster::form_inline(names).await;
     execute_ok(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;

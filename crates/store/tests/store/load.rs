@@ -116,7 +116,8 @@ async fn restart_node(cluster: &mut Cluster, position: usize) {
     run_while_node_is_stopped(cluster, position, || {}).await;
 }
 
-/// Returns the names of the staged load files in a node's directory.
+/// Returns the names of the files in which a node has staged the chunks of unfinished loads. `position` is the node's
+/// position in the cluster.
 fn list_staged_files(cluster: &Cluster, position: usize) -> Vec<String> {
     let entries = std::fs::read_dir(cluster.dirs[position].path().join("db")).expect("a directory");
     let names = entries.map(|entry| entry.expect("an entry").file_name().into_string().expect("text"));

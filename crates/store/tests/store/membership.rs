@@ -51,7 +51,7 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     );
     assert!(text.contains(&dead.name), "{text}");
     execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
-    // Removing the stopped node first makes it safe to remove the live one.
+    // After the stopped node has been removed, a running node can be removed without losing the quorum.
     leader
         .remove_member(&dead.name, RemovalPolicy::PreserveQuorum)
         .await

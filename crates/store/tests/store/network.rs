@@ -11,7 +11,7 @@ async fn heartbeats_work_when_connecting_takes_longer_than_their_interval() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    // A new leader opens new connections, which will be slow.
+    // Make new connections slow. The leadership transfer below forces the new leader to open such connections.
     for node in &cluster.nodes {
         let delay = Duration::from_millis(120);
         cluster

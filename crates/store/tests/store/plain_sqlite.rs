@@ -63,7 +63,8 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "SELECT * FROM missing",
 ];
 
-/// Plain SQLite, except that it uses each statement's recorded timestamp and random seed.
+/// The reference implementation: a plain SQLite connection whose clock and random numbers come from each statement's
+/// recorded timestamp and seed.
 struct PlainSqlite {
     connection: Connection,
     random: Arc<Mutex<ChaCha8Rng>>,
@@ -217,7 +218,8 @@ async fn random_transactions_match_plain_sqlite() {
             }
         }
         if cluster.leader().await.peer() == follower.peer() {
-            // The follower has become the leader and would commit the transaction itself.
+            // The follower has become the leader and would commit the transaction itself, so the test could not capture
+            // the entry. Skip this transaction.
             continue;
         }
         // A follower returns `NotLeader` only if there is an entry to commit. There is none if the transaction rolled

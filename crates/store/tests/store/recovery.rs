@@ -92,7 +92,7 @@ async fn recovery_to_single_node_is_idempotent() {
     }
 }
 
-/// After a power failure, SQLite may be empty while the log still contains every entry.
+/// After a power failure, the SQLite database may be empty while the Raft log still contains every entry.
 #[tokio::test(flavor = "multi_thread")]
 async fn survivor_without_database_recovers_from_its_log() {
     let (cluster, configs) = form_and_stop_cluster(&["a", "b", "c"]).await;

@@ -149,7 +149,7 @@ async fn new_node_receives_snapshot_under_load() {
         .await
         .expect("a new node");
     leader.add_member(node.peer().clone(), true).await.expect("added");
-    // Snapshots may be taken while the database is being transferred.
+    // The leader may take further snapshots while it is sending its database to the new node.
     wait_for("promotion", || {
         let promoted = leader.members().iter().any(|m| m.peer.name == "d" && !m.catching_up);
         promoted.then_some(())

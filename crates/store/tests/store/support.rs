@@ -174,7 +174,8 @@ impl Cluster {
         Self::form_with(names, |_| {}).await
     }
 
-    /// Forms a cluster whose nodes run without threads, so that virtual time does not advance while they work.
+    /// Forms a cluster whose nodes do their blocking work inline instead of on separate threads, so that Tokio's
+    /// virtual time does not advance during that work.
     pub async fn form_inline(names: &[&str]) -> Self {
         Self::form_on(Runner::Inline, names, |_| {}).await
     }

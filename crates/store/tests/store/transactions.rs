@@ -157,12 +157,14 @@ async fn idle_transaction_loses_the_write_lock_to_a_waiting_write() {
     assert_eq!(committed.expect("decided"), CommitOutcome::Conflict);
 }
 
-/// The transaction reads the schema table, so it would conflict with any write, even to another table.
+/// The transaction reads the schema table, so it would conflict with any concurrent write, even to another table. A
+/// successful commit therefore shows that the competing write had to wait for the write lock.
 #[tokio::test(flavor = "multi_thread")]
 async fn active_holder_of_the_write_lock_commits() {
     let (_cluster, leader) = form_cluster_with_stock_table().await;
     let mut holder = begin_transaction(&leader, TransactionMode::Write).await;
-    // Another write takes the lock from the unused transaction, which then reacquires it.
+    // `holder` has not run a statement yet, so this write takes the write lock from it. `holder` reacquires the lock
+    // with its first statement.
     execute_ok(&leader, &["UPDATE stock SET n = 6"]).await;
     run_ok(&mut holder, "SELECT * FROM sqlite_schema; UPDATE stock SET n = n * 2").await;
     let holding = async {

@@ -40,7 +40,7 @@ async fn start_endless_write(node: &Node) -> (PendingWrite, u64) {
     (pending, wait_for("a running write", running).await.id)
 }
 
-/// Queues a write behind a running one.
+/// Submits a write while another write is running, so that the new write waits in the queue.
 async fn queue_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
     let count = node.active_writes().len();
     let pending = spawn_write(node, sql, options);
@@ -117,7 +117,7 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
     for (sql, timeout) in [(ENDLESS_INSERT, short), ("INSERT INTO t VALUES(1)", 100 * TIMEOUT)] {
         let mut write = leader.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
         write.key = Some(make_commit_key(sql));
-        // Queue the write, and then disconnect.
+        // Poll the write once to queue it, and then drop the future to simulate a client that disconnects.
         drop(
             leader
                 .write_with(write, WriteOptions::default(), timeout)
@@ -192,7 +192,8 @@ async fn prepare_large_search(leader: &Node) -> &'static str {
      SELECT group_concat('red', ' OR ') FROM c)"
 }
 
-/// Returns a cluster in which only node c has too little memory for [`prepare_large_search`], and its leader.
+/// Forms a cluster in which only node c has too little memory for the statement from [`prepare_large_search`]. Returns
+/// the cluster and its leader, which is node c if `is_c_leader` is true and another node otherwise.
 async fn form_cluster_with_small_node_c(is_c_leader: bool) -> (Cluster, Node) {
     let limit_c = |config: &mut Config| {
         if config.name == "c" {

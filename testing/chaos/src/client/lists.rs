@@ -96,7 +96,7 @@ impl WorkloadClient {
     }
 }
 
-/// Fills in the values that each read step returned.
+/// Returns `steps` with each read step's values filled in from `results`.
 pub(super) fn with_read_results(steps: Vec<ListStep>, results: Vec<json::ResultRows>) -> Vec<ListStep> {
     let fill = |(step, rows): (ListStep, json::ResultRows)| match step {
         ListStep::Read { list, .. } => ListStep::Read {

@@ -1,4 +1,5 @@
-//! Sends register operations to random nodes: write, compare-and-set and read.
+//! Sends register operations to random nodes: write, compare-and-set and read. A register is a row that stores a single
+//! integer, and the checkers verify that the operations on it are linearizable.
 //!
 //! Each value is written only once per round, so a value identifies the operation that wrote it.
 
@@ -122,7 +123,8 @@ impl WorkloadClient {
     }
 }
 
-/// Fills in whether a compare-and-set succeeded.
+/// If `action` is a compare-and-set, returns it with its result set to `took_effect`. Other actions are returned
+/// unchanged.
 fn with_compare_and_set_result(action: RegisterAction, took_effect: bool) -> RegisterAction {
     match action {
         RegisterAction::CompareAndSet { from, to, .. } => RegisterAction::CompareAndSet {

@@ -4,7 +4,8 @@ use command::request::{Parameter, Statement, Value};
 use http::json::reader::ParseError;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, Visitor};
 
-/// The nesting depth that the parser under test must support. It may reject input that is nested more deeply.
+/// The JSON nesting depth that the production parser must support. That parser may reject input that is nested more
+/// deeply.
 const SUPPORTED_NESTING_DEPTH: usize = 10_000;
 
 type ParseResult<T> = Result<T, ParseError>;

@@ -98,7 +98,7 @@ impl SimClient {
         }
     }
 
-    /// Reads a register at a level that guarantees the latest value.
+    /// Reads a register over HTTP at `level`, which must be a consistency level that guarantees the latest value.
     pub(super) async fn read_register_over_http(&mut self, register: u64, level: ReadLevel) {
         let begin = self.world.trace.next_logical_time();
         let statements = workload::register_statements(register, RegisterAction::Read(0));
@@ -231,8 +231,9 @@ pub async fn post_statements(
     }
 }
 
-/// Sets the key's body hash to the hash of the JSON body for `statements`, as the HTTP API does. A write can then be
-/// retried with the same key, whether it is sent directly to the store or over HTTP.
+/// Returns `key` with its body hash set to the hash of the JSON request body for `statements`, as the HTTP API would
+/// compute it. A write can then be retried with the same idempotency key, whether it is sent directly to the store or
+/// over HTTP.
 pub fn with_body_hash(key: IdempotencyKey, statements: &[Statement]) -> IdempotencyKey {
     let origin = key.origin.map(|origin| match origin {
         KeyOrigin::Client(key) => KeyOrigin::Client(ClientKey {

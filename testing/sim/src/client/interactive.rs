@@ -40,7 +40,7 @@ struct OpenTransaction {
     machine: MachineId,
     running: RunningNode,
     transaction: InteractiveTransaction,
-    /// Uniquely identifies the transaction.
+    /// The idempotency key that identifies the transaction, e.g. in a later request to abort it.
     key: IdempotencyKey,
 }
 
@@ -218,7 +218,8 @@ impl SimClient {
             ran = open.transaction.run(statements, kind, REQUEST_TIMEOUT) => ran,
         };
         match ran {
-            // Do not compute new values from results that may be wrong.
+            // This machine's database may be corrupt, or its process has crashed. Do not compute new values from
+            // results that may be wrong.
             Ok(_) if machine.may_be_corrupt() || !open.running.process.is_alive() => None,
             Ok(results) => {
                 let pause = self.interactive_rng.millis(0, 40);

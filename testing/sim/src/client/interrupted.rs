@@ -13,7 +13,8 @@ use super::{REQUEST_TIMEOUT, SimClient, is_rejection, untrusted_outcome};
 use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
 use crate::workload;
 
-/// A statement that takes several hundred simulated milliseconds: the simulator counts 4,096 VM steps as one.
+/// A statement that takes several hundred simulated milliseconds. The simulator counts 4,096 steps of SQLite's virtual
+/// machine as one millisecond.
 const SLOW_SQL: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<100000) \
                         INSERT INTO bulk(data) SELECT zeroblob(1) FROM n WHERE i%500=0";
 
@@ -31,7 +32,8 @@ impl SimClient {
             true => self.exceed_timeout(statements).await,
             false => self.cancel_write(statements).await,
         };
-        // The write may finish before it can be canceled. This client's session reads must then include it.
+        // The write may finish before it can be canceled. Record its index, so that this client's later session
+        // (read-your-writes) reads include it.
         if let Outcome::Acknowledged { index, .. } = outcome {
             self.seen_index = self.seen_index.max(index);
         }
@@ -46,7 +48,9 @@ impl SimClient {
         });
     }
 
-    /// Sends `statements` and a slow statement to any node. Whatever the response is, the request cannot take effect.
+    /// Sends `statements`, followed by [`SLOW_SQL`], to any node with a timeout that is too short for the slow
+    /// statement. The request must time out and have no effect, so the outcome is recorded as rejected regardless of
+    /// the response.
     async fn exceed_timeout(&mut self, mut statements: Vec<Statement>) -> Outcome {
         statements.push(Statement::new(SLOW_SQL));
         let (timeout_ms, is_atomic) = (self.rng.between(1, 20), self.rng.one_in(2));

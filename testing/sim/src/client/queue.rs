@@ -81,7 +81,8 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
         }
         // The server could not determine the outcome, because it is shutting down or had no leader for a long time.
         (200, Some(envelope)) if envelope.code.as_deref() == Some("outcome_unknown") => Outcome::Unknown,
-        // By coincidence, two processes were killed while they were executing this write.
+        // By coincidence, two processes were killed while they were executing this write. The cluster then assumes that
+        // the write caused the crashes, and rejects it.
         (200, Some(envelope))
             if envelope
                 .error

@@ -1,4 +1,5 @@
-//! Runs register operations (write, compare-and-swap, read) for the linearizability checker.
+//! Runs register operations (write, compare-and-set, read) for the linearizability checker. A register is a row that
+//! stores one integer.
 //!
 //! Every written value is unique within a run, so a read identifies the write that it observed.
 
@@ -57,7 +58,7 @@ impl SimClient {
             // The operation definitely had no effect, so it is not recorded in the history.
             Outcome::Rejected => return,
             Outcome::Unknown => (action, None),
-            // The leader's database may be corrupt, so its reply does not prove whether a compare-and-swap succeeded.
+            // The leader's database may be corrupt, so its reply does not prove whether a compare-and-set succeeded.
             // Record the outcome as unknown.
             Outcome::Acknowledged { index, .. } if self.is_reply_untrusted => {
                 self.seen_index = self.seen_index.max(index);
@@ -132,8 +133,7 @@ impl SimClient {
     }
 }
 
-/// Returns `action` with its `succeeded` flag set to `took_effect` if it is a compare-and-swap, and unchanged
-/// otherwise.
+/// Returns `action` with its `succeeded` flag set to `took_effect` if it is a compare-and-set, and unchanged otherwise.
 fn with_compare_and_set_result(action: RegisterAction, took_effect: bool) -> RegisterAction {
     match action {
         RegisterAction::CompareAndSet { from, to, .. } => RegisterAction::CompareAndSet {

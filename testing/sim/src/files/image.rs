@@ -153,8 +153,9 @@ impl FileImage {
         };
     }
 
-    /// Rebuilds the file from the synced content. The size reflects the first `sizes` changes, and each sector reflects
-    /// the first `version(sector)` changes.
+    /// Rebuilds the file by applying a part of the unsynced changes to the synced content. `sizes` is the number of
+    /// changes whose effect on the file size survives. `version(sector)` is the number of changes whose data survives
+    /// in that sector.
     fn replay_changes(&self, sizes: usize, version: &mut dyn FnMut(usize) -> usize) -> Vec<u8> {
         let mut file = self.synced.clone();
         let mut versions = std::collections::BTreeMap::new();

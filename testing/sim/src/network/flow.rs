@@ -121,7 +121,8 @@ pub struct Flow {
 }
 
 impl Flow {
-    /// Creates the flow along `route` for a stream between two processes.
+    /// Creates one direction of a stream between two processes. `route` is the sending machine and the receiving
+    /// machine.
     pub fn new(
         network: Network,
         link: Arc<Link>,
@@ -184,7 +185,8 @@ impl Flow {
         self.in_flight.push_back((due, frame));
     }
 
-    /// Delivers the first frame once the route is available. Returns false if the stream has ended.
+    /// Delivers the oldest frame in flight, once the route is neither paused nor partitioned. Returns false if the
+    /// stream has ended.
     async fn deliver_next_frame(&mut self, to: &Sender<Bytes>) -> bool {
         if !self.wait_for_route().await {
             return false;
@@ -227,7 +229,7 @@ impl Flow {
                     return;
                 }
             }
-            // Simulate TCP's retransmission delay.
+            // The partition has healed. Simulate the delay until TCP next retransmits the stalled data.
             let pause = self.network.with_rng(|rng| rng.millis(1, 300));
             tokio::time::sleep(pause).await;
         };

@@ -1,4 +1,4 @@
-//! Models the latency and availability of one direction between two machines.
+//! Models the latency and availability of a route: the one-way network path from one machine to another.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use crate::rng::SeededRng;
 /// The bandwidth of a healthy route, 100 MB/s.
 const BYTES_PER_MS: usize = 100_000;
 
-/// The route of frames from one machine to another.
+/// The one-way network path from one machine to another.
 #[derive(Debug, Clone)]
 pub struct Route {
     /// Minimum delay of a frame.

@@ -76,7 +76,8 @@ impl BackupThread {
                     ControlFlow::Continue(())
                 }
             });
-            // Drop the node before the simulation resumes.
+            // Drop the node handle before the send below resumes the simulation, so that the drop does not run
+            // concurrently with the simulation.
             drop(node);
             // Ignore a send error, which means that the simulation is no longer waiting for this backup.
             sender.send(BackupChunk::End(result.map(|()| buffer))).ok();
@@ -151,7 +152,7 @@ impl Administrator {
         }
     }
 
-    /// Collects a backup, with random delays between chunks. Returns `None` if the node crashes.
+    /// Reads a backup chunk by chunk, with random delays between chunks. Returns `None` if the node crashes.
     async fn stream_backup(
         &mut self,
         machine: MachineId,

@@ -42,7 +42,7 @@ struct LoadData {
     bytes: Bytes,
     format: LoadFormat,
     key: Option<IdempotencyKey>,
-    /// Whether the load must fail on every node.
+    /// Whether the data is deliberately invalid, in which case the load must fail on every node.
     is_invalid: bool,
 }
 
@@ -73,7 +73,8 @@ pub async fn load_text(world: &World, rng: &mut SeededRng) {
     record_outcome(world, number, "load of text", outcome);
 }
 
-/// Replaces the database on all nodes with a backup that contains a marker row.
+/// Replaces the database on all nodes with a backup that contains a marker row. The checkers use that row to determine
+/// whether the load took effect.
 pub async fn load_file(world: &World, rng: &mut SeededRng) {
     let Some(_exclusive) = world.pause_clients(QUIESCE_TIMEOUT).await else {
         return;
@@ -217,8 +218,9 @@ impl LoadData {
             && let Some(retried) = self.finish_load(world, rng).await
         {
             let differs = ![outcome, ObservedOutcome::Unknown].contains(&retried);
-            // A load that was rejected before it was appended to the log leaves no record of its key, so a retry of a
-            // valid load may succeed.
+            // A retry with the same idempotency key must have the same outcome, with one exception. A load that was
+            // rejected before it was appended to the log leaves no record of its key, so a retry may succeed if the
+            // data is valid.
             if differs && (outcome == ObservedOutcome::Committed || self.is_invalid) {
                 let number = self.number;
                 world.fail(format!(
@@ -304,8 +306,9 @@ impl LoadData {
             None => ObservedOutcome::Committed,
             // A node whose database is corrupt may reject a load that the other nodes accept.
             Some(_) if may_be_corrupt && !self.is_invalid => ObservedOutcome::Unknown,
-            // The load had no effect if no earlier attempt had an unknown outcome. With an idempotency key, this
-            // failure also proves that such earlier attempts had no effect.
+            // This attempt failed. The load as a whole had no effect if no earlier attempt had an unknown outcome. The
+            // same is true if the load has an idempotency key, because this attempt would have returned the reply of an
+            // earlier attempt that succeeded.
             Some(_) if is_certain || self.key.is_some() => ObservedOutcome::Rejected,
             Some(_) => ObservedOutcome::Unknown,
         }

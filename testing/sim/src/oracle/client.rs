@@ -32,9 +32,9 @@ pub struct OracleClient {
     sequence: u64,
     /// The machine where the client last found the leader.
     leader_hint: MachineId,
-    /// The sequence number of the request before which this client disables foreign keys for the cluster. The client
-    /// never enables them again, because SQLite's handling of the resulting orphaned rows depends on what else is in
-    /// the transaction.
+    /// If set, this client disables foreign keys for the whole cluster just before it sends the request with this
+    /// sequence number. The client never enables them again, because SQLite's handling of the resulting orphaned rows
+    /// depends on what else is in the transaction.
     disable_foreign_keys_at: Option<u64>,
 }
 
@@ -77,7 +77,8 @@ impl OracleClient {
         }
     }
 
-    /// Sends one request with retries. Some requests carry an idempotency key, and some of those are sent twice.
+    /// Generates a request and sends it with retries. Some requests carry an idempotency key, and some of these keyed
+    /// requests are sent twice.
     async fn send_generated_request(&mut self) {
         self.sequence += 1;
         let request = self.world.oracle.grammar.lock().generate();
@@ -94,7 +95,8 @@ impl OracleClient {
         }
     }
 
-    /// Disables foreign keys. The response is ignored, because the log shows whether the change took effect.
+    /// Disables foreign keys for the cluster. The response is ignored, because the oracle learns from the Raft log
+    /// whether the change took effect.
     async fn disable_foreign_keys(&self) {
         let change = SettingsChange {
             foreign_keys: Some(false),
@@ -204,7 +206,7 @@ impl OracleClient {
         }
     }
 
-    /// Records the full content of a random node.
+    /// Records the full content of a random node's database, for the later comparison with plain SQLite.
     fn sample_random_node(&mut self) {
         let machine = self.rng.index(self.world.machines.len());
         let Some(running) = self.world.machines[machine].running() else {

@@ -113,7 +113,8 @@ pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<
             (Some(OutcomeKind::Error(_)), Some(OutcomeKind::Error(error))) if error.message == REJECTED_PLACEHOLDER => {
                 true
             }
-            // The reference does not record whether SQLite was preparing or running the statement.
+            // Compare only the error code and message, because the reference database does not record whether an error
+            // occurred while preparing or while running the statement.
             (Some(OutcomeKind::Error(actual)), Some(OutcomeKind::Error(expected))) => {
                 (actual.code, &actual.message) == (expected.code, &expected.message)
             }

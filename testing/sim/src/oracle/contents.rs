@@ -1,8 +1,8 @@
-//! Reads a database's full content through SQL: its schema, its settings, and the rows of every table, including shadow
-//! tables.
+//! Reads a database's full content through SQL: its schema, its settings, and the rows of every table, including the
+//! shadow tables in which virtual tables store their data.
 //!
-//! The same plain SELECTs run on the reference database and on a node, so the comparison is independent of the content
-//! hash.
+//! The same plain SELECTs run on the reference database and on a node, so the comparison does not depend on Quorlite's
+//! content hash being correct.
 
 use command::request::Row;
 

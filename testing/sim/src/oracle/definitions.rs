@@ -11,7 +11,8 @@ const TRIGGERS_MAX: usize = 7;
 const INDEXES_MAX: usize = 8;
 
 impl Grammar {
-    /// Generates a CREATE, ALTER or DROP.
+    /// Generates a CREATE, ALTER or DROP. May update `is_atomic`, the atomicity of the request, if it generates several
+    /// statements.
     pub(super) fn generate_ddl(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
         let ordinary = self.model.count_tables(|table| table.is_ordinary());
         if ordinary < 4 {

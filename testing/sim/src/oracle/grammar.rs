@@ -21,7 +21,8 @@ use crate::rng::SeededRng;
 /// anything.
 const TABLE_COUNT_TARGET: std::ops::Range<usize> = 4..9;
 
-/// The statement kinds that are counted. A large enough range of seeds must cover all of them.
+/// The kinds of statements whose occurrences are counted. The coverage check fails a large range of seeds if one of
+/// these kinds never occurs.
 pub const STATEMENT_KINDS: &[&str] = &[
     "alter",
     "atomic",
@@ -76,13 +77,13 @@ pub struct GeneratedRequest {
     pub is_atomic: bool,
     /// Whether the request follows the rules of `/db/execute` or of `/db/request`.
     pub kind: RequestKind,
-    /// The kinds of statements in the request.
+    /// The names from [`STATEMENT_KINDS`] that apply to the request's statements, for the coverage check.
     pub kinds: BTreeSet<&'static str>,
     /// The schema objects that the request creates if it succeeds.
     pub created: Vec<String>,
 }
 
-/// Generates requests and tracks the schema that they create.
+/// The random SQL generator. It generates requests, and keeps a model of the schema that they create.
 pub struct Grammar {
     pub(super) rng: SeededRng,
     pub(super) model: SchemaModel,
@@ -107,7 +108,7 @@ pub struct Grammar {
 }
 
 impl Grammar {
-    /// Creates a generator with a random subset of features.
+    /// Creates a generator that uses a random subset of SQL features, such as virtual tables and VACUUM.
     pub fn new(mut rng: SeededRng, foreign_keys: bool) -> Grammar {
         let has_virtual_tables = rng.one_in(2);
         let has_vacuum = rng.one_in(2);
@@ -361,7 +362,7 @@ impl Grammar {
         }
     }
 
-    /// Drops a parent table and then its child tables, with foreign keys disabled.
+    /// Generates SQL that disables foreign keys, and then drops a parent table followed by its child tables.
     fn drop_with_foreign_keys_off(&mut self) -> Statement {
         self.record_kind("setting");
         let Some(parent) = self.model.pick_table(&mut self.rng, |table| table.has_id_column()) else {

@@ -91,7 +91,8 @@ impl TableModel {
         matches!(self.kind, TableKind::Rowid | TableKind::Strict)
     }
 
-    /// Returns whether generic INSERT, UPDATE and DELETE statements work on this table.
+    /// Returns whether the generator's ordinary INSERT, UPDATE and DELETE statements work on this table. Virtual tables
+    /// need their own statements.
     pub fn is_writable(&self) -> bool {
         self.is_ordinary() || self.kind == TableKind::WritableView
     }
@@ -105,7 +106,7 @@ impl TableModel {
 }
 
 impl SchemaModel {
-    /// Returns a new unique name.
+    /// Returns a new unique name for a schema object. The name starts with `prefix`.
     pub fn new_name(&mut self, prefix: &str) -> String {
         self.name_counter += 1;
         format!("{prefix}{}", self.name_counter)

@@ -32,13 +32,13 @@ pub struct Recording {
     pub replies: Vec<ReceivedReply>,
     /// The content samples, in the order in which they were taken.
     pub samples: Vec<ContentSample>,
-    /// Violations in which two nodes applied different entries at the same index.
+    /// A description of each case in which two nodes applied different entries at the same log index.
     pub contradictions: Vec<String>,
     batches: u64,
     multi_entry_batches: u64,
 }
 
-/// A log entry, as it was passed to a node's applier.
+/// A log entry, as a node passed it to its `Applier`, which executes entries in SQLite.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AppliedEntry {
     /// The entry's term.
@@ -98,8 +98,8 @@ impl Oracle {
 
     /// Replays the recording on plain SQLite, and returns the mismatches.
     pub fn check(&self, foreign_keys: bool, counts: &EventCounts) -> Vec<String> {
-        // Stop recording first. Shrinking a failing case applies more entries on this thread, and those entries must
-        // not be recorded.
+        // Stop recording first. If there is a mismatch, reducing it to a minimal example (see `shrink`) applies more
+        // entries on this thread, and those entries must not be recorded.
         set_batch_listener(|_| ());
         let recording = self.recording.lock();
         counts.add_many("entries", recording.entries.len() as u64);

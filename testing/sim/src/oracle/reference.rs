@@ -51,8 +51,8 @@ pub struct ReferenceDatabase {
     rng: Arc<Mutex<ReferenceRng>>,
     clock_us: i64,
     /// The value of `changes()` after the last INSERT, UPDATE or DELETE. The connection's own counter cannot be used,
-    /// because it also reflects the internal writes of virtual tables, which Quorlite's replies exclude
-    /// (docs/reference/compatibility.md).
+    /// because it also counts the internal writes of virtual tables, which Quorlite's replies exclude (see
+    /// docs/reference/compatibility.md).
     changes: std::cell::Cell<i64>,
     /// The idempotency keys seen so far, with their body hashes.
     keys: BTreeMap<String, u64>,
@@ -64,7 +64,8 @@ pub struct ReferenceDatabase {
 pub enum EntryResult {
     /// The entry ran, and this is its reply.
     Executed(WriteReply),
-    /// An earlier entry had the same idempotency key, so the original reply applies.
+    /// The entry did not run, because an earlier entry had the same idempotency key. The client must receive that
+    /// earlier entry's reply.
     Duplicate,
 }
 
@@ -138,7 +139,7 @@ impl ReferenceDatabase {
         EntryResult::Executed(reply)
     }
 
-    /// Changes the cluster's foreign key setting.
+    /// Mirrors a change of the cluster's foreign key setting. The new value applies to all later requests.
     pub fn set_foreign_keys(&mut self, on: bool) {
         self.foreign_keys = on;
         self.enforce_foreign_keys(on);
@@ -155,7 +156,8 @@ impl ReferenceDatabase {
         if !write.atomic || write.statements.len() == 1 {
             let run_autocommit = |text| {
                 let outcome = self.run_autocommit(text, write.kind());
-                // Quorlite resets this setting at each commit (docs/reference/compatibility.md).
+                // Quorlite resets `defer_foreign_keys` at each commit (see docs/reference/compatibility.md), so do the
+                // same here.
                 self.execute_ignoring_errors("PRAGMA defer_foreign_keys = OFF");
                 outcome
             };

@@ -1,4 +1,5 @@
-//! An independent implementation of the per-entry RNG, written from its specification in docs/internals/formats.md.
+//! An independent implementation of the RNG that supplies `random()` and `randomblob()` while a log entry is applied.
+//! It is written from the specification in docs/internals/formats.md.
 //!
 //! Production code uses a third-party crate for this RNG. If an update of that crate changed the output, the oracle
 //! would detect the change.

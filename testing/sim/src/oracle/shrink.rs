@@ -24,10 +24,10 @@ const REPLAYS_MAX: usize = 400;
 /// The batch sizes with which to try to reproduce a mismatch.
 const BATCH_SIZES: [usize; 2] = [1, 64];
 
-/// How a log is fed to the applier.
+/// How a list of entries is passed to the `Applier`: in batches of what size, and with or without restarts.
 #[derive(Clone, Copy)]
 struct ApplyMode {
-    /// Entries per transaction.
+    /// Number of entries that are applied in one SQLite transaction.
     batch_size: usize,
     /// Whether the applier restarts before each batch.
     restarts: bool,
@@ -74,8 +74,8 @@ pub fn shrink_and_format_report(writes: &[WriteRequest], foreign_keys: bool) -> 
     )
 }
 
-/// Shrinks `writes` by removing ever smaller runs of entries while `search` still finds a mismatch. Returns the
-/// remaining writes and their mismatch, or `None` if there is no mismatch to begin with.
+/// Shrinks `writes` by removing groups of consecutive writes, in decreasing group sizes, as long as `search` still
+/// finds a mismatch. Returns the remaining writes and their mismatch, or `None` if there is no mismatch to begin with.
 pub fn shrink_writes(
     writes: &[WriteRequest],
     search: impl Fn(&[WriteRequest]) -> Option<Mismatch>,
@@ -104,7 +104,7 @@ pub fn shrink_writes(
     Some((left, mismatch))
 }
 
-/// A mismatch between the applier and its reference.
+/// A difference between the results of Quorlite's `Applier` and the expected results.
 pub struct Mismatch {
     /// Number of entries that were applied when the mismatch appeared.
     pub entries: usize,

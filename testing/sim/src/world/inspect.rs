@@ -1,7 +1,8 @@
 //! Checks each node's health reports against the faults that were injected.
 //!
-//! Every alarm and quarantine must have a cause, so a false positive fails the run. This module also tracks how
-//! corruption spreads when a corrupt leader sends its database to a follower.
+//! A node raises an *alarm* when a health check fails, e.g. because its hashes differ from another node's. Every alarm
+//! and quarantine must be explained by an injected fault, so a false positive fails the run. This module also tracks
+//! how corruption spreads when a corrupt leader sends its database to a follower.
 
 use std::ffi::OsString;
 use std::slice;
@@ -218,7 +219,7 @@ impl World {
         let resyncs = health.resyncs.saturating_sub(observed.resyncs);
         self.counts.add_many("resyncs", resyncs);
         if resyncs > 0 && machine.clear_wal_corruption() {
-            // Other nodes may still raise alarms about the corruption.
+            // Record the time, because other nodes may still raise alarms about this corruption for a while.
             self.record_corruption();
         }
         let verified = health.content.map_or(0, |mark| mark.index);

@@ -26,7 +26,8 @@ impl World {
                 let write = leader
                     .node
                     .stamp(vec![Statement::new(CURRENT_TIME_MS_SQL)], RequestKind::Request, true);
-                // A write that has to wait for a quorum gets a new timestamp, so accept any time during the call.
+                // A write that has to wait for a quorum gets a new timestamp, so accept any timestamp between the start
+                // and the end of the `write` call.
                 let before = clock.now_us() / 1000;
                 let reply = leader.node.write(write, WRITE_TIMEOUT).await;
                 let after = clock.now_us() / 1000;

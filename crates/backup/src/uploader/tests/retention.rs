@@ -102,7 +102,8 @@ fn clock_jump_does_not_expire_backups_in_a_directory() {
         select_expired_backup_days(&found, None, Some(7), ClockSource::Machine),
         [0; 0]
     );
-    // A bucket's clock is trusted, so the gap is real.
+    // A bucket's clock is trusted, so the long interval before the latest backup counts toward the ages of the older
+    // backups.
     assert_eq!(
         select_expired_backup_days(&found, None, Some(7), ClockSource::Bucket),
         [1, 2]

@@ -235,7 +235,8 @@ enum Step {
     /// Node `node` picks a voter set and reserves itself as its coordinator. `others` is a bit mask of the candidate
     /// nodes, of which only the nodes with a larger incarnation are included.
     Propose { node: usize, others: u8 },
-    /// The coordinator requests a reservation from node `of`, or from all voters if `of` is 4.
+    /// The coordinator `node` requests a reservation from the node at index `of`. The value 4, which is not a valid
+    /// index, requests reservations from all voters.
     RequestReservation { node: usize, of: usize },
     /// The coordinator starts initializing if all voters are reserved.
     BeginInitialize { node: usize },

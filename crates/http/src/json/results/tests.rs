@@ -566,7 +566,8 @@ fn infinity_after_rows_are_sent_closes_the_element() {
 
 #[test]
 fn large_row_is_rendered_in_small_chunks_with_the_same_bytes() {
-    // The length of the pattern is odd, so the parts of a value end at every position within its characters.
+    // A large value is encoded in fixed-size parts. The length of this pattern is odd, so the boundaries between parts
+    // fall at every byte position of its multibyte characters.
     let value = ["a<é€😀\u{2028}".as_bytes(), b"\xe2\x80\xff"].concat().repeat(4000);
     let named = [("t", "text"), ("n", ""), ("b", "blob"), ("u", ""), ("e", "blob")];
     let row = [Text(&value), Integer(7), Blob(&value), Blob(&value), Blob(b"")];

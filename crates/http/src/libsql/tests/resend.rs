@@ -1,5 +1,7 @@
-//! Sends the same request several times with one idempotency key, as `quorlite proxy` does. A `first` attempt that
-//! arrives after a `resend` plays a frozen node that wakes up.
+//! Sends the same request several times with one idempotency key, as `quorlite proxy` does.
+//!
+//! Each attempt is labeled `first`, `resend` or `resolve` (which only returns stored results). Sending `first` after
+//! `resend` simulates a node that was paused and processes the original request late.
 
 use hyper::Method;
 use serde_json::{Value, json};

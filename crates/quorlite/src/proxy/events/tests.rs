@@ -1,9 +1,10 @@
-//! Tests where an event stream resumes if it is cut off at any byte.
+//! Tests that an event stream resumes at the correct position after it is interrupted at any byte.
 
 use super::*;
 
-/// Cuts `events` off at every byte, and checks what has been passed on. Each event has the ID from which the feed
-/// resumes after it, or `None` if the feed cannot be resumed there.
+/// Truncates the stream of `events` at every possible byte offset, and checks which events are forwarded and where the
+/// feed resumes. Each event is paired with the ID from which the feed resumes after that event, or with `None` if the
+/// feed cannot be resumed there.
 fn check_every_cut(content_type: &'static str, events: &[(&str, Option<&str>)]) {
     let text: String = events.iter().map(|(event, _)| *event).collect();
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);

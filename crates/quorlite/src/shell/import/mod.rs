@@ -147,7 +147,8 @@ impl Import<'_> {
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
         let create = match is_new {
             true => self.plan.create_table_sql(&name),
-            // Columns without types pass the values on to the existing table unchanged.
+            // Declare the staging table's columns without types, so that SQLite does not convert the values before they
+            // are copied into the existing table.
             false => format!(
                 "CREATE TABLE {}({})",
                 syntax::quote_identifier(&name),
@@ -423,7 +424,8 @@ enum ColumnType {
 struct Column {
     name: String,
     kind: ColumnType,
-    /// Whether the column exists and does not have TEXT affinity, so that it can store numbers next to other values.
+    /// Whether the target table already has this column, with an affinity other than TEXT. Such a column can store both
+    /// numbers and other values.
     accepts_numbers: bool,
     /// The first number that would be altered if SQLite stored it as a number, e.g. `9.50` in a CSV file, which reads
     /// back as `9.5`. A column that contains such a number is stored as TEXT.
@@ -483,8 +485,8 @@ impl Column {
         matches!(self.kind, ColumnType::Text | ColumnType::Empty) || self.example_of_altered_number().is_some()
     }
 
-    /// Returns whether `text` is inserted as a number. In a column of mixed types, that is the case only if
-    /// `round_trips` confirms that the conversion loses nothing.
+    /// Returns whether `text` is inserted as a number. If the column also contains text or BLOBs, `text` is inserted as
+    /// a number only if the column can store numbers and `round_trips` confirms that the conversion is lossless.
     fn is_number(&self, text: &str, round_trips: fn(&str) -> bool) -> bool {
         if self.is_text() || self.kind == ColumnType::Blob {
             let is_number = numeric_type(text).is_some() || INFINITIES.contains(&text);
@@ -632,9 +634,11 @@ impl ImportPlan {
         (CELLS_PER_INSERT_MAX / self.columns.len().max(1)).max(1)
     }
 
-    /// Returns the index, within a resent batch, of the first row inserted by the INSERT statement with index
-    /// `statement`. `chunk` is the index of the multi-row INSERT that was split into single-row statements when the
-    /// batch was resent.
+    /// Maps a statement in a resent batch to a row: returns the index, within the batch, of the first row that the
+    /// INSERT with index `statement` inserts.
+    ///
+    /// `chunk` is the index of the multi-row INSERT that failed in the first attempt. In the resent batch, that INSERT
+    /// is split into one statement per row, which shifts the indexes of the later statements.
     fn first_row_of_statement(&self, statement: usize, chunk: usize) -> u64 {
         let rows_per_chunk = self.rows_per_statement();
         let row = if statement < chunk {
@@ -646,7 +650,7 @@ impl ImportPlan {
     }
 }
 
-/// Returns whether `field` is the text `null`, which the user has declared to mean NULL.
+/// Returns whether `field` equals `null`, the optional string that the user passed to `.import` to represent NULL.
 fn is_null_marker(field: &Field<'_>, null: Option<&str>) -> bool {
     match field {
         Field::Untyped(text) => null == Some(text),

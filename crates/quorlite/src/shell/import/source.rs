@@ -98,8 +98,8 @@ struct DelimitedReader {
     raw: BufReader<File>,
     /// Number of bytes read from `raw`.
     raw_offset: u64,
-    /// Whether a quoted field is certainly text. False if the header is quoted needlessly, which shows that the
-    /// exporting program quotes fields of any type.
+    /// Whether a quoted field is always imported as text, even if it looks like a number, e.g. `"42"`. False if a name
+    /// in the header has unnecessary quotes, because that shows that the exporting program quotes fields of any type.
     quotes_mean_text: bool,
 }
 
@@ -288,7 +288,8 @@ fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Fi
     cells.map(|cell| cell.map(Field::Typed)).collect()
 }
 
-/// Parses a BLOB in the notation of [`export`].
+/// Parses a BLOB in the format of JSON exports: an object whose only member, [`export::BLOB_KEY`], contains the bytes
+/// in hexadecimal. Returns `None` for any other JSON value.
 fn parse_json_blob(json: &str) -> Option<Vec<u8>> {
     let members = json
         .starts_with('{')

@@ -8,7 +8,8 @@ use crate::node::{Node, wait_until};
 
 const RANDOM_APPLICATION_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/random_files.py");
 
-/// Makes the cluster reject full chunks, which only large files have in these tests.
+/// SQL that stalls the upload of large files. It creates a trigger that rejects full-size (64 KiB) chunks, which only
+/// the large files in these tests have.
 const STALL_LARGE_FILES_SQL: &str = "CREATE TRIGGER stall BEFORE INSERT ON quorlite_run_chunk WHEN \
     length(new.data)=65536 BEGIN SELECT raise(ABORT, 'stalled'); END";
 
@@ -65,7 +66,8 @@ print(oct(os.stat('final').st_mode), oct(os.stat('repo/refs').st_mode), sql('SEL
 fn an_application_that_switches_user_can_write_on_the_next_machine() {
     let node = Node::start();
     fs::set_permissions(node.dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    // Without privileges, the application cannot switch and must find that its files still belong to it.
+    // If the test does not run as root, the application cannot switch users. It then only checks that it still owns its
+    // files.
     let program = "
 if os.geteuid() == 0:
     if os.listdir() == ['.quorlite']: os.chown('.', 65534, 65534)
@@ -115,7 +117,8 @@ sql('INSERT INTO upload VALUES(1)'); print('acknowledged', flush=True); signal.p
     let check = "print(sum(len(open(f'photo{i}', 'rb').read()) for i in range(30)), len(read('renamed')))";
     assert_eq!(bob.run_python(&[], check), "600000 2097152");
     assert!(bob.log_text().contains("upload had not finished:\n  video"));
-    // The only copy of the new content is set aside, and the application starts.
+    // The first machine has the only copy of the data that was never uploaded. `quorlite run` moves those files to a
+    // `.quorlite/kept-TIME` directory, and starts the application.
     ada.run_python(&[], "assert not os.path.exists('video')");
     assert_eq!(ada.kept_files(), ["renamed", "video"]);
 
@@ -181,7 +184,7 @@ fn restored_databases_and_deletions_require_import() {
     let create = "write('a', ''); write('b', '')
 db = sqlite3.connect('app.db'); db.executescript('PRAGMA journal_mode=WAL; CREATE TABLE t(v)'); os._exit(0)";
     ada.run_python(&[], create);
-    // This checkpoints the WAL, which does not change the content of the database.
+    // Opening and closing the database checkpoints its WAL. That changes the file, but not the content of the database.
     run_sql_unsupervised(&ada.dir.join("app.db"), "SELECT * FROM t");
     fs::remove_file(ada.dir.join("a")).unwrap();
     ada.expect_failure(&[], "", "does not have:\n  a\nuse --import");
@@ -264,10 +267,11 @@ fn excluded_paths_are_neither_replicated_nor_modified() {
     let list = "write('b.log', ''); print(*sorted(os.listdir()))";
     assert_eq!(bob.run_python(&flags, list), ".quorlite b.log kept");
     assert_eq!(ada.run_python(&flags, list), ".quorlite a.log b.log cache kept");
-    // A machine with another pattern must not delete the file from the cluster.
+    // A machine that excludes `kept` must not delete that file from the cluster when it deletes its local copy.
     bob.run_python(&["--exclude", "*.log,kept"], "os.unlink('kept')");
     ada.run_python(&flags, "read('kept'); sql('CREATE TABLE t(v)')");
-    // Excluding a database must keep both an outdated copy and new commits out of the cluster.
+    // If a machine excludes a database, neither its outdated local copy nor its new commits may be replicated to the
+    // cluster.
     bob.run_python(&flags, "sql('INSERT INTO t VALUES(1)')");
     ada.run_python(&["--exclude", "*.log,cache,app.db"], "sql('INSERT INTO t VALUES(2)')");
     assert_eq!(bob.run_python(&flags, "print(sql('SELECT v FROM t'))"), "[(1,)]");

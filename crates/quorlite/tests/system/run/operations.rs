@@ -30,7 +30,8 @@ fn an_application_can_be_moved_exported_and_removed() {
             && metrics.contains("quorlite_run_file_bytes{application=\"notes\"} 6\n")
     });
     assert!(run_subcommand(&node, &["move", "--name", "notes", "--to", "x"]).contains("no running standby named x"));
-    // On a slow machine, the application can also fail over in the meantime, so retry and accept either direction.
+    // On a slow machine, an unplanned failover can happen in the meantime. Therefore, retry the move, and accept either
+    // machine as its destination.
     let mut moved = String::new();
     wait_until("the move", || {
         moved = run_subcommand(&node, &["move", "--name", "notes"]);
@@ -77,7 +78,8 @@ fn a_takeover_closes_forwarded_connections_to_the_former_owner() {
     client.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
     client.write_all(b"GET /hold HTTP/1.0\r\n\r\n").unwrap();
     client.read_exact(&mut [0]).unwrap();
-    // The application keeps running and keeps the connection open, like a machine that is unreachable.
+    // Freeze the supervisors, but not the application. The application keeps the connection open, as it would on a
+    // machine that has become unreachable.
     eve.signal(Signal::STOP);
     ada.signal(Signal::STOP);
     bob.start(&[]);
@@ -130,8 +132,8 @@ print('acknowledged', flush=True); signal.pause()";
 #[test]
 fn commits_that_cannot_be_replicated_are_never_acknowledged() {
     let node = Node::start();
-    // Root in a default container does not have this capability, and neither does an ordinary user, for whom the call
-    // fails. The change applies to the processes that this thread starts.
+    // Drop `CAP_SYS_PTRACE` for the processes that this thread starts, to match root in a default container. The call
+    // fails for an ordinary user, who does not have the capability anyway.
     let _ = remove_capability_from_bounding_set(CapabilitySet::SYS_PTRACE);
     let not_dumpable = "import ctypes; ctypes.CDLL(None).prctl(4, 0, 0, 0, 0); sql('CREATE TABLE t(v)')";
     // These are the system calls with which SQLCipher commits.

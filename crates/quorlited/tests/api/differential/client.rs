@@ -1,4 +1,4 @@
-//! A client for each front end.
+//! A test client that can use each of the server's client APIs, which these tests call front ends.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -16,7 +16,7 @@ pub enum FrontEnd {
     Session,
     /// libSQL's `/v3/cursor`.
     Cursor,
-    /// `/db/request` and `/db/transaction`, without a session.
+    /// `/db/request` with a transaction token from `/db/transaction`, without a session.
     Token,
     /// libSQL over WebSocket.
     WebSocket,
@@ -35,7 +35,8 @@ impl FrontEnd {
         !matches!(self, Self::Session | Self::Token)
     }
 
-    /// Removes what this front end does not report from SQLite's results.
+    /// Clears the fields of the oracle's `response` that this front end does not report, e.g. the last rowid, so that
+    /// the two responses can be compared.
     pub fn hide_unreported(self, response: &mut Response) {
         let Response::Results(results) = response else { return };
         for result in results.iter_mut().filter(|_| !self.is_libsql()) {
@@ -49,7 +50,8 @@ impl FrontEnd {
 
 pub struct Client {
     pub front_end: FrontEnd,
-    /// The baton or the `X-Quorlite-Session` header.
+    /// The session state to send with the next request: the Hrana baton, or the value of the `X-Quorlite-Session`
+    /// header.
     state: Option<String>,
     token: Option<String>,
     socket: Option<Socket>,
@@ -138,7 +140,7 @@ impl Client {
         }
         let observe = |(result, statement): (&Value, &Statement)| {
             let observed = parse_native_result(result);
-            // Counters that are zero are omitted.
+            // The server omits the row count and the last rowid from a result if they are zero.
             let has_counters = observed.error.is_none() && !statement.sql.to_lowercase().contains("returning");
             let counter = |name: &str| has_counters.then(|| result[name].as_i64().unwrap_or(0));
             let has_rowid = statement.effect == Effect::Insert && self.front_end == FrontEnd::Session;

@@ -1,7 +1,8 @@
 //! Change feed consumers and live queries, which must converge to the oracle's content after each step.
 //!
-//! A consumer reads messages until it matches. A missing message makes it time out, and a wrong message either fails to
-//! apply or prevents the next match.
+//! A consumer applies messages to its own copy of the data until that copy matches the oracle. If a message is missing,
+//! the consumer times out. An incorrect message either fails to apply, or keeps the copy from matching after a later
+//! step.
 
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value as SqliteValue;
@@ -12,10 +13,11 @@ use super::oracle::{Content, Oracle, read_content};
 use crate::changes::JsonLineStream;
 use crate::server::{TEST_TIMEOUT, TestServer};
 
-/// The tables of the filtered consumer. `extra` is also dropped, altered and renamed.
+/// The tables that the consumer with a table filter subscribes to. The generated statements also drop, alter and rename
+/// `extra`.
 const FILTERED_TABLES: [&str; 2] = ["parent", "extra"];
 
-/// Each live query with its `key` parameter. A key is always the first column.
+/// The SQL and the `key` parameter of each live query. The key is either empty or the query's first column.
 const LIVE_QUERIES: [(&str, &str); 6] = [
     ("SELECT id, name, n FROM parent", "id"),
     (
@@ -105,7 +107,8 @@ impl<'n> FeedCopy<'n> {
             current.json()["raft_index"]
         );
         let database = Connection::open_in_memory().unwrap();
-        // The feed already contains the effects of triggers and foreign keys.
+        // Disable triggers and foreign keys in the copy, because the feed already contains the row changes that they
+        // caused.
         database
             .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)
             .unwrap();
@@ -146,8 +149,8 @@ impl<'n> FeedCopy<'n> {
             }
             self.apply(&message).map_err(|error| format!("{message}: {error}"))?;
             if !self.tables.is_empty() {
-                // A table that is renamed to a name outside the filter is no longer updated. This fails if there is no
-                // such table.
+                // After `extra` is renamed to `spare`, the filter excludes it and the feed no longer updates it, so
+                // discard its rows. Ignore the error if `spare` does not exist.
                 self.database.execute_batch("DELETE FROM spare").ok();
             }
         }

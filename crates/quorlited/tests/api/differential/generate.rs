@@ -78,20 +78,20 @@ const SAVEPOINTS: &str = "<SAVEPOINT|SAVEPOINT|RELEASE|RELEASE SAVEPOINT|ROLLBAC
                           <a|A|\"a\"|[b]|'B'>";
 const ENDS: &str = "<COMMIT|COMMIT|END TRANSACTION|ROLLBACK>";
 
-/// What a statement can do.
+/// The kind of write that a statement performs, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     None,
     Insert,
     UpdateOrDelete,
-    /// Takes the write lock, but does not report counters.
+    /// Any other write, e.g. a schema change. It takes the write lock, but reports no row count or last rowid.
     Write,
 }
 
 #[derive(Clone, Debug)]
 pub struct Statement {
     pub sql: String,
-    /// The values in the order of their parameter numbers, each with its name if it is sent by name.
+    /// The parameter values, ordered by parameter number. A value that is bound by name is paired with that name.
     pub arguments: Vec<(Option<&'static str>, Value)>,
     pub effect: Effect,
 }
@@ -111,12 +111,13 @@ pub enum Action {
     Execute(Statement),
     /// Begins a transaction in this mode, e.g. `IMMEDIATE`.
     Begin(&'static str),
-    /// Runs BEGIN in this mode, the statements and COMMIT as one request, and rolls back at the first error.
+    /// Runs BEGIN with the given transaction mode, the statements and COMMIT as one request. Rolls back at the first
+    /// error.
     Batch(&'static str, Vec<Statement>),
     Describe(String),
 }
 
-/// What the next action of a client must respect.
+/// The client state that limits which action may be generated next.
 pub struct Constraints {
     pub front_end: FrontEnd,
     pub is_autocommit: bool,
@@ -155,7 +156,8 @@ impl Generator {
         match (self.below(20), constraints.is_autocommit) {
             (0 | 1, true) => Action::Begin(self.choose(modes)),
             (0, false) if has_session => Action::Begin(""),
-            // Without a session, only the writer can tell that no transaction is open.
+            // Send COMMIT or ROLLBACK outside a transaction. Without a session, the server handles that statement as a
+            // write, so generate it only if the client can take the write lock.
             (2, true) if has_session || constraints.may_write => Action::Execute(self.expand(&[ENDS], Effect::None)),
             (1..=3, false) => Action::Execute(self.expand(&[ENDS], Effect::None)),
             (3, true) if has_session => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
@@ -163,13 +165,15 @@ impl Generator {
             (4 | 5, true) => self.next_batch(constraints, modes),
             (7, _) if has_session => Action::Execute(self.expand(SETTINGS, Effect::None)),
             (8, _) if constraints.front_end.is_libsql() => Action::Describe(self.next_described()),
-            // Outside a transaction, only the writer can tell that a statement is not valid.
+            // Outside a transaction, the server handles an invalid statement as a write, so generate one only if the
+            // client can take the write lock.
             (9, _) if constraints.may_write => Action::Execute(self.expand(SYNTAX_ERRORS, Effect::None)),
             _ => Action::Execute(self.next_statement(constraints)),
         }
     }
 
-    /// Returns a statement of a shell script. Scripts have no parameters, and fewer errors because they stop at the first.
+    /// Generates the next statement of a shell script. The statement has no parameters, and is less likely to fail than
+    /// the statements of other clients, because a script stops at its first error.
     pub fn next_script_statement(&mut self, is_autocommit: bool) -> Statement {
         match (self.below(16), is_autocommit) {
             (0..=2, true) => self.expand(&["<BEGIN|BEGIN|BEGIN IMMEDIATE|SAVEPOINT a>"], Effect::None),
@@ -251,7 +255,7 @@ impl Generator {
         }
     }
 
-    /// Instantiates one of `templates`.
+    /// Picks one of `templates` at random, and replaces its placeholders with random values.
     fn expand(&mut self, templates: &[&str], effect: Effect) -> Statement {
         let (mut rest, mut chosen) = (*self.pick(templates), String::new());
         // An angle bracket that is followed by a space is SQL's less-than operator.

@@ -1,4 +1,5 @@
-//! Runs sessions on plain SQLite connections that share one database file.
+//! The test oracle, which produces the expected results by running each session on a plain SQLite connection. All
+//! connections share one database file.
 
 use rusqlite::types::{Value as SqliteValue, ValueRef};
 use rusqlite::{Connection, ffi};
@@ -7,7 +8,8 @@ use serde_json::{Value, json};
 use super::generate::{Action, Effect, Statement};
 use super::{Observed, Response};
 
-/// Makes a connection read the current schema and statistics, and takes the snapshot of an open transaction.
+/// SQL that makes a connection reload the schema and the query planner statistics. In an open transaction, it also
+/// starts the transaction's read snapshot.
 const REFRESH: &str = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0; PRAGMA user_version";
 
 pub struct Oracle {
@@ -124,7 +126,8 @@ impl Oracle {
         }
         if !client.connection.is_autocommit() {
             if client.snapshot.is_none() {
-                // The statement may have been a SAVEPOINT that began the transaction.
+                // The statement may have been a SAVEPOINT that began the transaction. Read from the database, so that
+                // SQLite takes the transaction's snapshot now.
                 client.connection.execute_batch("PRAGMA user_version").unwrap();
                 client.snapshot = Some(self.version);
             }
@@ -170,7 +173,7 @@ impl Oracle {
     }
 }
 
-/// Queries, each with its result.
+/// The content of a database, as a list of queries and the rows that each query returns.
 pub type Content = Vec<(String, Vec<Vec<Value>>)>;
 
 /// Reads the name, type and definition of each schema object, followed by the rows of each table in the same order.

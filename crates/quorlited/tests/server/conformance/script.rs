@@ -36,7 +36,7 @@ pub struct Script {
     pub cases: Vec<TestCase>,
 }
 
-/// One rule of the API, and the requests that test it.
+/// One rule of the HTTP API, and the requests that test it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct TestCase {
     /// The line on which the case starts, counting from 1.

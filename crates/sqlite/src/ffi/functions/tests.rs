@@ -14,7 +14,7 @@ use crate::ffi::functions;
 /// The connections' length limit for values, in bytes. It is small enough that results often approach it.
 const VALUE_LENGTH_MAX: i32 = 40;
 
-/// Returns a connection with the overrides and a plain connection.
+/// Returns two connections: one with Quorlite's function overrides, and one with only SQLite's built-in functions.
 fn open_overridden_and_plain_connections() -> (Connection, Connection) {
     let open = || Connection::open_in_memory().unwrap();
     let (overridden, built_in) = (open(), open());

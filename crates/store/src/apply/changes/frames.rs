@@ -122,7 +122,10 @@ impl Buf for FrameReader {
     }
 
     fn advance(&mut self, mut count: usize) {
-        assert!(count <= self.remaining(), "cannot advance past the end of the segment");
+        assert!(
+            count <= self.remaining(),
+            "a frame decoder should not advance past the end of the change log segment"
+        );
         while count > 0 {
             let chunk = &self.buffer[self.consumed..];
             let chunk = &chunk[..count.min(chunk.len())];

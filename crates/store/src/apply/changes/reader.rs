@@ -27,7 +27,7 @@ pub enum ChangeItem {
     },
 }
 
-/// Describes which parts of the changes a [`ChangeReader`]'s caller uses.
+/// Selects the tables for which a [`ChangeReader`] decodes column values.
 pub trait ChangeSelection {
     /// Returns whether column values should be decoded for the rows of `table`.
     fn needs_values(&self, table: &str) -> bool;
@@ -122,8 +122,9 @@ impl ChangeReader {
         self.encode_next(selection, Ok)
     }
 
-    /// Like [`Self::read_next`], but returns what `encode` makes of the item. The decoded changes stay counted while
-    /// `encode` runs. If `encode` runs out of memory, this fails like `read_next`, and the item is not consumed.
+    /// Like [`Self::read_next`], but passes the item to `encode` and returns the result. The memory for the decoded
+    /// changes stays reserved while `encode` runs. If `encode` runs out of memory, this method fails like `read_next`,
+    /// and the item is not consumed.
     pub fn encode_next<T>(
         &mut self,
         selection: &impl ChangeSelection,
@@ -182,7 +183,7 @@ impl ChangeReader {
         memory: &mut Reservation,
     ) -> io::Result<Option<ChangeItem>> {
         let path = || segment.path(&self.log.0.dir);
-        // An error leaves `self.frames` empty, so the next call reopens the file at the same frame.
+        // After an error, `self.frames` remains `None`, so the next call reopens the file at the same frame.
         let mut frames = match (self.offset_in(&segment), self.frames.take()) {
             (Some(_), Some(frames)) => frames,
             (offset, _) => FrameReader::new(
@@ -206,7 +207,7 @@ impl ChangeReader {
             Some(Ok(group)) => group,
             Some(Err(ChangeDecodeError::TooLarge)) => return Err(out_of_memory_error(index)),
             Some(Err(ChangeDecodeError::Corrupt)) | None => {
-                warn!(file = %path().display(), "change log segment is corrupt");
+                warn!(file = %path().display(), "change log segment is corrupt; the change feed will have a gap");
                 // Frame boundaries are unknown after a corrupt frame, so report the rest of the segment as a gap.
                 self.cursor = Some((segment, segment.bytes));
                 return Ok(Some(self.skip_to(segment.through)));

@@ -300,7 +300,8 @@ fn imported_segment_may_overlap_the_local_segment() {
         make_insert_entry(5, 2),
         make_insert_entry(6, 3),
     ];
-    // The sender starts a new segment after entry 4, for which the receiver's file has no group.
+    // The sender starts a new segment after entry 4. That entry changes no rows, so the receiver's segment contains no
+    // change group for it.
     sender.apply(&entries[..2]);
     sender.inner.applier().rotate_change_log_if_old(i64::MAX);
     sender.apply(&entries[2..]);
@@ -326,7 +327,8 @@ fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
     let mut fixture = CaptureFixture::new();
     let setup = "CREATE VIRTUAL TABLE Notes USING fts4(a); INSERT INTO Notes(Notes) VALUES('automerge=2')";
     fixture.inner.execute(setup);
-    // FTS4 merges during COMMIT only after a large write to an index whose second level is larger still.
+    // FTS4 merges index segments during COMMIT only after a large write, and only if the index's second level is even
+    // larger than that write. Create both conditions.
     let mut insert_words = |document: u32, count: u32| {
         let insert = format!(
             "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) \

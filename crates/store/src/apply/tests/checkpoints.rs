@@ -102,7 +102,8 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
         }
     };
 
-    // After an ordinary checkpoint, the next write restarts the WAL and also makes it larger than it was.
+    // After an ordinary checkpoint, a large write restarts the WAL but leaves it larger than before. The restart must
+    // still be detected.
     fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
     run_maintenance(&mut fixture);
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");

@@ -200,9 +200,9 @@ fn options_for_seed(seed: u64) -> DatabaseOptions {
     }
 }
 
-/// Applies `entries` in random batches of at most `batch_max` entries, with occasional restarts. `plan` seeds these
-/// choices. Small batches are first attempted inline, and some of those attempts are interrupted and reapplied. With a
-/// `batch_max` of 1, there are no restarts or inline attempts.
+/// Applies `entries` in random batches of at most `batch_max` entries, with occasional restarts. Before a batch is
+/// applied, some entries may be executed ahead of the log, as on a leader. `plan` seeds these choices. With a
+/// `batch_max` of 1, there are no restarts and nothing is executed ahead of the log.
 fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u64, batch_max: usize) -> ReplicaState {
     let mut rng = ChaCha8Rng::seed_from_u64(plan);
     let mut fixture = Fixture::with_options(options);

@@ -397,7 +397,7 @@ fn failed_rollback_of_an_open_batch_is_completed_before_the_next_batch() {
     let applier = faulty.fixture().applier();
     let schema_change = make_write_entry(2, make_execute_request(&["CREATE TABLE u(a)"]));
     applier.execute_ahead(schema_change, i64::MAX).unwrap();
-    // The rollback has to read the schema again.
+    // The rollback has to reload the schema, so failing all reads makes the rollback fail.
     disk.inject_failure("read", "", FaultAction::Fail);
     applier.discard_open_batch().unwrap_err();
     disk.clear_failure();

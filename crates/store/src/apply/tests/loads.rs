@@ -21,7 +21,7 @@ use super::{Fixture, command_entry, make_execute_request};
 
 const LOAD_ID: u64 = 7;
 
-/// Generation storage without a node.
+/// A [`Generations`] implementation that works without a running node.
 struct TestGenerations {
     store: Mutex<GenerationStore>,
 }

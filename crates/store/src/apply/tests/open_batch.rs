@@ -18,7 +18,8 @@ fn make_entry(index: u64, sql: &str) -> Entry {
     make_write_entry(index, make_execute_request(&[sql]))
 }
 
-/// Returns an entry that inserts `value` and also stores the session counters, which a rollback must restore.
+/// Returns an entry that inserts `value`, and also the results of `total_changes()`, `last_insert_rowid()` and
+/// `random()`. A rollback must restore the state behind these functions.
 fn make_insert(index: u64, value: u64) -> Entry {
     let counters = "total_changes() || '/' || last_insert_rowid() || '/' || random()";
     make_entry(index, &format!("INSERT INTO t VALUES({value}), ({counters})"))

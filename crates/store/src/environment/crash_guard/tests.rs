@@ -1,4 +1,4 @@
-//! Tests for which crashes are attributed to an entry or a request, and when it is blocked.
+//! Tests which crashes are attributed to an entry or a request, and when that entry or request is blocked.
 
 use std::io;
 use std::sync::Arc;
@@ -161,7 +161,7 @@ fn make_request(sql: &str, key: &str) -> RequestFingerprint {
 #[test]
 fn request_is_rejected_for_ten_minutes_after_crashing_any_two_nodes() {
     let (fixture, peer) = (Fixture::new(), Fixture::new());
-    // Give the peer's processes other IDs.
+    // Advance the peer's random sequence, so that its process IDs differ from this node's.
     peer.environment.random.next();
     for (node, key) in [(&fixture, "first"), (&peer, "second")] {
         let guard = node.start_process(6);

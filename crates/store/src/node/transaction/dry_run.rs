@@ -10,8 +10,8 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::node::transaction::TransactionMode;
 
-const SNAPSHOT_RELEASED_REASON: &str = "the dry run had to give up its snapshot, because concurrent writes filled the \
-     WAL or the node is replacing its database or stopping; try again when there are fewer writes";
+const SNAPSHOT_RELEASED_REASON: &str = "the dry run was interrupted because concurrent writes filled the WAL, or because the node is replacing its \
+     database or stopping; try again when there are fewer writes";
 
 impl Node {
     /// Executes `request` in a fork that contains every acknowledged write, and discards the changes. `timeout` limits

@@ -27,7 +27,7 @@ pub struct ActiveWrite {
     pub sql: String,
     /// The client's address; `None` for a forwarded or internal write.
     pub client: Option<SocketAddr>,
-    /// How long the write has been listed.
+    /// How long the write has been waiting or executing.
     pub age: Duration,
     /// False while the write is waiting for other writes.
     pub is_running: bool,
@@ -35,7 +35,8 @@ pub struct ActiveWrite {
     pub is_read_only: bool,
 }
 
-/// A listed write that is not in the queue.
+/// A write that [`Node::active_writes`] reports although it is not in the write queue, e.g. because it is waiting for
+/// the write lock.
 pub(super) struct UnqueuedWrite {
     write: ActiveWrite,
     listed_at: Instant,
@@ -78,8 +79,9 @@ impl Node {
         queued.filter_map(describe).chain(unqueued).collect()
     }
 
-    /// Cancels a write, which then fails with [`Error::WriteCanceled`], or aborts its transaction. Returns false if the
-    /// write is not one of [`Self::active_writes`], e.g. because it has already been proposed.
+    /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Canceling a statement of an interactive
+    /// transaction aborts that transaction. Returns false if the write is not one of [`Self::active_writes`], e.g.
+    /// because it has already been proposed.
     pub fn cancel_write(&self, id: u64) -> bool {
         let mut state = self.inner.write_queue.state.lock();
         let mut requests = state.requests.iter();
@@ -91,7 +93,7 @@ impl Node {
         true
     }
 
-    /// Returns a running write with a new ID, for [`Self::list_write`].
+    /// Creates an [`ActiveWrite`] that has a new ID and is marked as running, to be passed to [`Self::list_write`].
     pub(in crate::node) fn make_active_write<'s>(
         &self,
         statements: impl Iterator<Item = &'s Statement>,
@@ -106,7 +108,8 @@ impl Node {
         }
     }
 
-    /// Lists `write` until `work` completes. If the write is canceled, drops `work` or its result and fails.
+    /// Runs `work`, and includes `write` in [`Self::active_writes`] until `work` completes. If the write is canceled,
+    /// drops `work` or its result and returns [`Error::WriteCanceled`].
     pub(in crate::node) async fn list_write<T>(
         &self,
         write: ActiveWrite,

@@ -28,7 +28,8 @@ const BATCH_TIME_MAX: Duration = Duration::from_millis(5);
 /// How long a request may delay the earlier requests of its batch.
 const SHARED_REQUEST_TIME_MAX: Duration = Duration::from_millis(50);
 
-/// Maximum size of a batch of several requests. The batch fits in one append request, so that Raft commits it at once.
+/// Maximum size of a batch of several requests. Such a batch fits in one AppendEntries request, so that Raft commits
+/// all of its entries together.
 const BATCH_BYTES_MAX: usize = 192 * 1024;
 
 /// In the simulator, one in this many requests is interrupted for delaying the earlier requests of its batch.
@@ -53,15 +54,15 @@ pub(super) struct BatchBuilder {
 
 /// Why the transaction of a batch must be rolled back.
 enum BatchAbort {
-    /// The last request was interrupted or needs a transaction of its own, and will run again.
+    /// The last request was interrupted or needs its own transaction, and will run again.
     Preempted,
     /// The last request fails with this error.
     Failed(Error),
 }
 
 impl BatchBuilder {
-    /// Executes waiting requests, and returns them in log order. Completes the requests that fail. The result is empty
-    /// if the first request failed.
+    /// Executes waiting requests, and returns them in log order. A request that has to be discarded, e.g. after a
+    /// timeout, receives its error here and is not returned. The result is empty if the first request was discarded.
     ///
     /// # Errors
     ///
@@ -79,13 +80,14 @@ impl BatchBuilder {
             {
                 let mut state = self.queue.state.lock();
                 state.requeue(items.iter().map(|item| item.ticket));
-                // Blame a request only if it ran alone, because earlier requests also use memory and disk space.
+                // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
+                // memory or disk space, so all requests run again.
                 match (filled, &items[..]) {
                     (Ok(Some(BatchAbort::Failed(error))), [only]) => state.complete(only.ticket, Err(error)),
                     (Ok(_), _) => {}
                     (Err(error), _) => {
                         drop(state);
-                        // The first error explains more than a failure of the rollback would.
+                        // Ignore a rollback failure, because the original error is more informative.
                         let _ = applier.discard_open_batch();
                         return Err(error);
                     }
@@ -112,7 +114,8 @@ impl BatchBuilder {
             let step = self.execute(applier, &mut item);
             let interrupted = self.finish_running(position);
             items.push(item);
-            // After an interrupt, SQLite may report any error.
+            // Check for an interrupt before looking at the result, because SQLite may report any error after an
+            // interrupt.
             if interrupted.is_some() {
                 return Ok(interrupted);
             }
@@ -170,8 +173,8 @@ impl BatchBuilder {
         Some(item)
     }
 
-    /// Virtual time does not pass inside a statement, so the simulator counts each [`Interrupt::poll`] as a
-    /// millisecond.
+    /// Returns the number of [`Interrupt::poll`] calls after which the simulator interrupts the request. Virtual time
+    /// does not pass inside a statement, so each call counts as one millisecond of the request's timeout.
     fn simulated_polls_max(&self, running: &RunningRequest) -> u32 {
         if running.is_preemptible && self.environment.random.next().is_multiple_of(SIMULATED_PREEMPTION_ODDS) {
             return 1;
@@ -208,7 +211,9 @@ impl BatchBuilder {
         })
     }
 
-    /// VACUUM cannot be tried first. It builds a temporary copy of the database, and then writes that copy to the WAL.
+    /// Checks that the free disk space is at least twice the size of the database. VACUUM builds a temporary copy of
+    /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
+    /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
         let (needed, available) = (2 * applier.used_bytes()?, self.disk_headroom_bytes);
         if needed <= available {
@@ -219,9 +224,11 @@ impl BatchBuilder {
         )))
     }
 
-    /// Ends the running request. Returns the consequence if the request was interrupted.
+    /// Records that the running request has finished executing. If the request was interrupted, returns the reason for
+    /// aborting the batch.
     fn finish_running(&self, position: Position) -> Option<BatchAbort> {
-        // Interrupts are requested only under this lock and while `running` is set, so none can reach a later request.
+        // Interrupts are requested only under this lock and while `running` is set, so an interrupt cannot affect a
+        // later request.
         let mut state = self.queue.state.lock();
         let running = state.running.take()?;
         let is_interrupted = running.interrupt.is_requested();

@@ -48,7 +48,8 @@ use crate::raft::proposal::{COMMAND_BYTES_MAX, command_size};
 
 pub use active::ActiveWrite;
 
-/// How often a request that is past its timeout checks whether its statements are still running.
+/// How often a request that is past its deadline checks whether its statements are still running. The request times out
+/// only while they are not running.
 const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Maximum number of requests in the queue. The node can apply this many small writes in about 200 ms.
@@ -77,7 +78,8 @@ impl Default for WriteOptions {
     }
 }
 
-/// A request's result, and its command, so that the caller can send the command to another node.
+/// The result of a request, together with its command. The command is handed back so that the caller can send it to
+/// another node.
 pub(super) type Completion = (Result<WriteReply, Error>, Arc<Command>);
 
 /// The requests that this node has accepted as the leader and has not responded to yet.
@@ -87,9 +89,9 @@ pub(crate) struct WriteQueue {
     submitted: Notify,
     submitted_count: AtomicU64,
     last_id: AtomicU64,
-    /// The memory that a quorum of voters can give to one write, in bytes.
+    /// The largest memory limit for one write that a quorum of voters supports, in bytes.
     quorum_memory_bytes: AtomicI64,
-    /// The memory that the smallest voter can give to one write, in bytes.
+    /// The lowest of the voters' memory limits for one write, in bytes.
     smallest_memory_bytes: AtomicI64,
 }
 
@@ -119,7 +121,7 @@ struct Request {
     options: WriteOptions,
     bytes: usize,
     submitted_at: Instant,
-    /// When the request stops waiting. Execution time is added to the deadline.
+    /// When the request times out. The deadline is extended by the time that the request spends executing.
     deadline: Instant,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
@@ -130,7 +132,7 @@ struct Request {
 enum Phase {
     Waiting,
     Running,
-    /// The request is in a batch for log index `index`, and can no longer be canceled.
+    /// The request has been added to a batch as the entry with log index `index`, and can no longer be canceled.
     Executed {
         index: u64,
     },
@@ -169,14 +171,14 @@ impl WriteQueue {
         }
     }
 
-    /// Returns the number of requests so far. A caller can compare two readings to find out whether other clients are
-    /// also writing.
+    /// Returns the number of requests submitted so far. A caller can compare two readings to find out whether other
+    /// clients are also writing.
     pub(super) fn submitted_count(&self) -> u64 {
         self.submitted_count.load(Ordering::Relaxed)
     }
 
-    /// Limits the memory of a write to the highest value that a majority of `voter_limits` reach, so that a quorum can
-    /// apply every write that this node proposes.
+    /// Records each voter's memory limit for one write. Writes are then limited to the largest amount that a majority
+    /// of the voters allow, so that a quorum can apply every write that this node proposes.
     pub(super) fn set_voter_memory_limits(&self, mut voter_limits: Vec<i64>) {
         voter_limits.sort_unstable();
         let median = voter_limits.get(voter_limits.len().saturating_sub(1) / 2);
@@ -186,9 +188,11 @@ impl WriteQueue {
             .store(voter_limits.first().copied().unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
-    /// Reserves memory for a command of `bytes` bytes, which is kept both encoded and decoded.
+    /// Reserves memory for a command of `bytes` bytes. Twice that amount is reserved, because the command is kept both
+    /// encoded and decoded.
     fn reserve(&self, bytes: usize) -> Result<Reservation, Error> {
-        // A follower receives, logs and decodes an entry as a whole, so a quorum needs room for several copies.
+        // A follower receives, logs and decodes an entry as a whole, so a quorum of voters must have enough memory for
+        // several copies of the entry.
         let quorum_bytes = usize::try_from(self.quorum_memory_bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let limit = COMMAND_BYTES_MAX
             .min(Share::Writes.reservation_max() / 2)
@@ -207,14 +211,15 @@ impl WriteQueue {
 impl Node {
     /// Returns the size in bytes of the largest command that every known voter would accept as the leader.
     pub fn command_bytes_max(&self) -> usize {
-        // A write may use half of a node's memory, and `WriteQueue::reserve` accepts a command of 3.5% of it.
+        // A node's memory limit for one write is half of its memory, and `WriteQueue::reserve` accepts commands of up
+        // to 3.5% of its memory. One sixteenth of the limit (about 3.1% of the memory) stays below that.
         let smallest = self.inner.write_queue.smallest_memory_bytes.load(Ordering::Relaxed);
         COMMAND_BYTES_MAX.min(usize::try_from(smallest / 16).unwrap_or(usize::MAX))
     }
 }
 
 impl QueueState {
-    /// Responds to a request and forgets it. Interrupts the request if it is running.
+    /// Sends a request's result and removes the request from the queue. Interrupts the request if it is running.
     fn complete(&mut self, ticket: Ticket, result: Result<WriteReply, Error>) {
         let Some(request) = self.requests.remove(&ticket) else {
             return;
@@ -266,8 +271,9 @@ impl QueueState {
         next.or(self.waiting.first()).copied()
     }
 
-    /// Like [`Self::peek`], but first drops requests whose client has disconnected and whose deadline has passed.
-    /// Otherwise the retries of an endless write with an idempotency key would pile up.
+    /// Like [`Self::peek`], but first drops requests whose client has disconnected and whose deadline has passed. A
+    /// write with an idempotency key is not canceled when its client disconnects, so the retries of such a write would
+    /// otherwise pile up if it never terminates.
     fn peek_unexpired(&mut self) -> Option<Ticket> {
         loop {
             let ticket = self.peek()?;
@@ -328,7 +334,8 @@ impl Node {
         let write_lock = &self.inner.write_lock;
         let _permit = match write_lock.try_acquire_permit() {
             None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
-                // Boxed so that it does not enlarge the future of every write.
+                // The future that waits for the lock is boxed below, so that it does not enlarge the future of every
+                // write.
                 let waiting = ActiveWrite {
                     client: options.client,
                     is_running: false,
@@ -351,8 +358,8 @@ impl Node {
     /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
     /// toward `deadline`.
     ///
-    /// Dropping the future cancels the command, unless it has a client's own idempotency key. Such a client is expected
-    /// to retry, and then receives the stored reply.
+    /// Dropping the future cancels the command, unless it has an idempotency key that the client chose (rather than one
+    /// that the proxy added). Such a client is expected to retry, and then receives the stored reply.
     pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
         let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
         let bytes = command_size(&command);
@@ -428,7 +435,8 @@ impl Inner {
         let error = match expired.map(|request| request.phase) {
             None | Some(Phase::Running) => return,
             Some(Phase::Waiting) => Error::EnqueueTimeout,
-            // VACUUM, for example, runs only after it is committed.
+            // The entry is being applied, which also counts as running. VACUUM, for example, runs only after it is
+            // committed.
             Some(Phase::Executed { index }) if applying == Some(index) => return,
             Some(Phase::Executed { .. }) => Error::ApplyTimeout,
         };

@@ -1,7 +1,8 @@
-//! The task that has the apply thread execute one batch of the write queue at a time, and proposes that batch.
+//! The proposer task, which runs one batch of the write queue at a time on the apply thread, and then proposes that
+//! batch to Raft.
 //!
-//! The task also watches the clock and the leadership while it waits, because the apply thread cannot do so from inside
-//! a statement.
+//! While a batch is executing, the task also checks for timeouts and loss of leadership, because the apply thread
+//! cannot do so in the middle of a statement.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -27,7 +28,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// responded to the leader recently.
 const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// The leader's term and the end of its log. A batch is executed as the continuation of this log.
+/// The leader's term and the last index in its log. A batch is executed on the assumption that its entries will
+/// directly follow that index.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct LogEnd {
     term: u64,
@@ -59,7 +61,7 @@ async fn run_batch(inner: &Arc<Inner>) {
     };
     let items = execute_batch(inner, end).await;
     if items.is_empty() {
-        // Let other tasks run, because the simulator's executor does not yield.
+        // Yield explicitly so that other tasks can run. In the simulator, `Executor` runs jobs inline and never yields.
         return tokio::task::yield_now().await;
     }
     let delay = inner.environment.clock.simulated_apply_delay();
@@ -72,7 +74,8 @@ async fn run_batch(inner: &Arc<Inner>) {
         proposal
     };
     let proposals: Vec<Proposal> = items.iter().map(encode).collect();
-    // If the log has moved on, e.g. for a membership change, the entries would have no effect.
+    // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the term
+    // has changed or another entry, e.g. a membership change, has been appended in the meantime.
     let is_current = |now: LogEnd| now.term == end.term && now.index < items[0].position.index;
     while inner.reject_unless_leader() && is_current(inner.log_end()) {
         let results = inner.raft_node.propose_batch(proposals.clone());
@@ -96,7 +99,7 @@ async fn run_batch(inner: &Arc<Inner>) {
         .requeue(items.iter().map(|item| item.ticket));
     match inner.executor.run(Applier::discard_open_batch).await {
         Ok(Err(error)) if !error.is_retryable() => handle_node_failure(inner, &error).await,
-        // A rollback that lacks resources is retried before the next batch.
+        // A rollback that ran out of memory or disk space is retried before the next batch.
         Ok(_) | Err(_) => {}
     }
 }
@@ -110,13 +113,13 @@ async fn wait_until_log_is_applied(inner: &Inner) -> Option<LogEnd> {
         if *applied.borrow_and_update() >= end.index {
             return Some(end);
         }
-        // Either way, check again.
+        // Check again after the applied index changes or the timeout expires.
         let _ = timeout(CHECK_INTERVAL, applied.changed()).await;
     }
     None
 }
 
-/// Has the apply thread execute a batch, and interrupts the running request when necessary.
+/// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
 async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
     let queue = &inner.write_queue;
     let builder = BatchBuilder {
@@ -154,7 +157,8 @@ async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
     Vec::new()
 }
 
-/// Quarantines or stops this node, after which it rejects the waiting requests (invariant D4).
+/// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects the
+/// waiting requests.
 async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
     let raft_node = &inner.raft_node;
     let has_other_voters = !raft_node.with_metrics(membership::is_only_voter);
@@ -165,7 +169,7 @@ async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
     }
 }
 
-/// What Raft did with a batch.
+/// The outcome of proposing a batch to Raft.
 enum ProposalOutcome {
     /// The batch was appended. Its requests have been completed or requeued, or another task will do so.
     Appended,
@@ -187,7 +191,9 @@ async fn await_results(
     while remaining.len() > 0 {
         let Ok(result) = timeout(CHECK_INTERVAL, results.next()).await else {
             fault!(AckBeforeMajority, acknowledge_all(inner, items));
-            // An isolated leader may wait indefinitely. That must not delay other requests, or this node's next term.
+            // A leader that is disconnected from its quorum may wait indefinitely for the results. Wait for them in a
+            // separate task, so that they do not delay other requests or a later term in which this node is the leader
+            // again.
             if !inner.reject_unless_leader() || inner.log_end().term != term {
                 let (node, remaining): (_, Vec<_>) = (Arc::downgrade(inner), remaining.collect());
                 tokio::spawn(async move {
@@ -272,7 +278,8 @@ impl Inner {
                 self.write_queue.state.lock().requeue([ticket].into_iter());
                 return self.write_queue.submitted.notify_one();
             }
-            // An abort entry reports the index of the entry that decided the outcome, e.g. an earlier COMMIT.
+            // Keep the log index in the reply to an abort entry. It identifies the entry that decided the transaction's
+            // outcome, e.g. an earlier COMMIT.
             Some(Ok((_, reply))) if self.write_queue.state.lock().is_abort(ticket) => Ok(reply),
             Some(Ok((position, reply))) => Ok(WriteReply {
                 index: position.index,

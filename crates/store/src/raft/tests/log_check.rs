@@ -81,9 +81,10 @@ fn entry_replaced_during_the_check_is_not_reported_as_lost() {
 fn lost_acknowledged_entries_are_detected_on_the_first_request() {
     assert!(StartupLogExtent::new(4, 10).check(4, 11).is_err());
     assert!(StartupLogExtent::new(4, 10).check(4, 10).is_ok());
-    // The vote for term 4 was lost. It must have been durable before any entry was acknowledged in that term.
+    // This log has lost the vote for term 4, which must have been durable before any entry was acknowledged in that
+    // term.
     assert!(StartupLogExtent::new(3, 10).check(4, 5).is_err());
-    // A new leader that has not received any acknowledgments yet.
+    // The check passes for a new leader that has not received any acknowledgments yet.
     assert!(StartupLogExtent::new(3, 10).check(4, 0).is_ok());
 }
 

@@ -157,13 +157,22 @@ async fn node_that_starts_in_quarantine_catches_up_after_resync() {
     let generation = fixture.databases.current().number();
     fixture.progress.health.quarantine.enter(generation, "for this test");
     let mut start = StorageHelper::new(&mut fixture.log, &mut fixture.state_machine).with_id(1_u64);
-    start.get_initial_state().await.expect("started");
+    start
+        .get_initial_state()
+        .await
+        .expect("openraft should start on a quarantined node");
 
     // The leader's applied index is behind the commit index, e.g. because entry 8 is blocked there.
-    let pending = fixture.databases.begin_generation().expect("a new generation");
-    let mut leader = Applier::open(&pending.database(), fixture.databases.options()).expect("a writer");
+    let pending = fixture
+        .databases
+        .begin_generation()
+        .expect("creating a generation in a temporary directory should succeed");
+    let mut leader = Applier::open(&pending.database(), fixture.databases.options())
+        .expect("the leader's empty database should open");
     let entries: Vec<_> = (0..=7).map(|index| to_apply_entry(&blank(index))).collect();
-    leader.apply(&entries).expect("applied");
+    leader
+        .apply(&entries)
+        .expect("blank entries should apply without errors");
     drop(leader);
     fixture
         .state_machine

@@ -108,7 +108,7 @@ fn only_voter_can_be_moved_and_renamed() {
         decide_identity_for(&first, Some(&single_voter), "n9", "old"),
         IdentityDecision::Member(1)
     );
-    // A read replica is not the only voter, so it gets a new identity when it moves.
+    // Only a cluster's sole voter keeps its identity at a new address. The read replica gets a new identity.
     assert!(matches!(
         decide_identity_for(&make_identity(2, "replica", None), Some(&single_voter), "n2", "new"),
         IdentityDecision::New(Some(_))

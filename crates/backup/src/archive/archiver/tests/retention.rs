@@ -50,7 +50,7 @@ fn absent_cluster_expires_once_the_current_cluster_satisfies_retention() {
         // Part of the last 14 days is covered only by the other cluster.
         (None, Some(14), &[13, 3, 0], 15, false),
         (None, Some(14), &[20, 13, 3, 0], 13, false),
-        // The other cluster has been absent for less than a week, and may still return.
+        // The other cluster has been inactive for less than a week, so it may still resume archiving.
         (None, Some(1), &[20, 14, 7, 5, 0], 6, false),
         (None, Some(1), &[20, 14, 7, 1, 0], 8, true),
         (Some(5), None, &[20, 14, 7, 0], 30, false),

@@ -1,4 +1,4 @@
-//! Tests that a reused reader shows nothing that it cached from an earlier state of the database.
+//! Tests that a reused reader never returns stale information that it cached before the database changed.
 
 use command::request::Statement;
 

@@ -15,7 +15,8 @@ const INTERNAL_TABLES: [&str; 2] = ["quorlite_run_page", "sqlite_quorlite_replie
 /// Ordinary, indexed, WITHOUT ROWID and virtual tables that the restricted user may not read.
 const UNLISTED_TABLES: [&str; 4] = ["staff", "indexed_staff", "keyed_staff", "text_staff"];
 
-/// Ways to use the table `#` in a FROM clause. The database has a view `over_#` and a view `joined_#`.
+/// Templates for referring to a table in a FROM clause. `#` is replaced by the table name. For each table, the database
+/// has the views `over_#` and `joined_#`.
 const SOURCES: [&str; 6] = [
     "#",
     "main.# AS pet2",
@@ -25,7 +26,7 @@ const SOURCES: [&str; 6] = [
     "(SELECT v FROM pet JOIN # USING(v))",
 ];
 
-/// Ways to combine the allowed table `pet` with the source `@`.
+/// Templates for joining the allowed table `pet` with another table. `@` is replaced by one of the [`SOURCES`].
 const JOINS: [&str; 13] = [
     "pet JOIN @ USING(v)",
     "pet LEFT JOIN @ USING(v)",
@@ -42,7 +43,7 @@ const JOINS: [&str; 13] = [
     "(SELECT value AS v FROM json_each('[1,2]')) AS pet JOIN @ USING(v)",
 ];
 
-/// Ways to query the join `$`.
+/// Templates for complete queries. `$` is replaced by one of the [`JOINS`].
 const QUERIES: [&str; 5] = [
     "SELECT pet.v FROM $",
     "SELECT count(*) FROM $",

@@ -45,7 +45,8 @@ fn inherited_priority_is_not_lowered_twice() {
 fn idle_work_uses_sched_idle() {
     let policy = || {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-        // The policy is field 41 in proc(5). Field 2 may contain spaces, and ends at the last parenthesis.
+        // The scheduling policy is field 41 of the thread's `stat` file; see proc(5). Field 2, the command name, may
+        // contain spaces, so count from the parenthesis that ends it.
         let after = stat.rsplit_once(')').unwrap().1;
         after.split_whitespace().nth(38).unwrap().to_owned()
     };

@@ -387,7 +387,8 @@ fn long_error_messages_are_truncated() {
     }
 }
 
-/// SQLite opens no statement journal for these statements, so it does not revert their first rows by itself.
+/// SQLite does not expect these statements to fail, and opens no statement journal for them. It therefore cannot roll
+/// back the rows that they wrote before the failure, and Quorlite must do so.
 #[test]
 fn statement_that_fails_unexpectedly_leaves_no_rows() {
     let mut db = Fixture::new();

@@ -505,7 +505,8 @@ fn join_using_cannot_read_what_a_write_may_not_read() {
                 "CREATE TRIGGER g AFTER INSERT ON fires BEGIN INSERT INTO t {query}; END; INSERT INTO fires VALUES(1)"
             ),
         ] {
-            // The second attempt must not find the statement in the cache.
+            // Run the statement twice, to verify that a rejected statement is not cached and then reused without
+            // authorization.
             for _ in 0..2 {
                 let reply = db.execute(&sql);
                 assert!(reply.starts_with('!') && reply.contains(error), "{sql}: {reply}");

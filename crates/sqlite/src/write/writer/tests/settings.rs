@@ -126,7 +126,7 @@ fn case_sensitive_like_leaves_no_trace_on_the_connection() {
     assert!(db.writer.needs_own_transaction());
     let result = db.execute("CREATE INDEX i ON t(a) WHERE a LIKE 'x%'");
     assert!(!result.starts_with('!'), "{result}");
-    // With the setting, SQLite could not reload this schema.
+    // Enabling `case_sensitive_like` must now fail, because SQLite could not reload a schema whose index uses LIKE.
     let result = db.execute("PRAGMA case_sensitive_like=ON; CREATE TABLE u(a)");
     assert!(
         result.starts_with("!PRAGMA case_sensitive_like cannot be enabled"),
