@@ -96,6 +96,8 @@ pub(crate) const WRITEBACK_THRESHOLD_BYTES: u64 = 256 * 1024;
 pub(crate) struct WalFile {
     path: PathBuf,
     file: Option<File>,
+    /// Whether the file's directory entry has been fsynced. SQLite creates the file without doing so.
+    is_dir_synced: bool,
     /// Offset up to which writeback has been started since the WAL last restarted.
     writeback_offset: u64,
 }
@@ -106,6 +108,7 @@ impl WalFile {
         Self {
             path: disk::sidecar_path(database, "-wal"),
             file: None,
+            is_dir_synced: false,
             writeback_offset: 0,
         }
     }
@@ -122,11 +125,12 @@ impl WalFile {
             self.writeback_offset = 0;
         }
         let length = bytes - self.writeback_offset;
-        // There is no file descriptor until the first fsync opens the file. Writeback is also skipped if a fault
-        // injector is installed, because the injector must control when data reaches the disk.
-        let Some(file) = self.file.as_ref().filter(|_| length >= WRITEBACK_THRESHOLD_BYTES) else {
+        // Writeback is only an optimization, so the next fsync reports a file that cannot be opened.
+        if length < WRITEBACK_THRESHOLD_BYTES || self.open().is_err() {
             return Ok(());
-        };
+        }
+        let Some(file) = &self.file else { return Ok(()) };
+        // A fault injector must control when data reaches the disk.
         if disk::injector_for(&self.path).is_none() {
             ffi::start_writeback(file, self.writeback_offset, length).map_err(|error| self.poison(&error))?;
         }
@@ -165,17 +169,23 @@ impl WalFile {
         }
     }
 
-    fn sync_data(&mut self, injector: Option<&dyn FileFaults>) -> io::Result<()> {
+    /// Opens the file, unless it is already open or does not exist.
+    fn open(&mut self) -> io::Result<()> {
         if self.file.is_none() {
             match File::open(&self.path) {
-                Ok(file) => {
-                    // SQLite created the file, so its directory entry must be made durable too.
-                    disk::sync_parent_dir(&self.path, injector)?;
-                    self.file = Some(file);
-                }
+                Ok(file) => self.file = Some(file),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
+        }
+        Ok(())
+    }
+
+    fn sync_data(&mut self, injector: Option<&dyn FileFaults>) -> io::Result<()> {
+        self.open()?;
+        if self.file.is_some() && !self.is_dir_synced {
+            disk::sync_parent_dir(&self.path, injector)?;
+            self.is_dir_synced = true;
         }
         let sync = || self.file.as_ref().map_or(Ok(()), File::sync_data);
         disk::with_faults(injector, |faults| faults.on_sync(&self.path), sync)

@@ -10,7 +10,6 @@ fn writeback_advances_in_chunks_and_resets_when_wal_restarts() {
     wal.start_writeback(10 * WRITEBACK_THRESHOLD_BYTES).unwrap();
     assert_eq!(wal.writeback_offset, 0, "the file does not exist yet");
     std::fs::write(dir.path().join("db-wal"), vec![1; 1 << 20]).unwrap();
-    wal.sync().unwrap();
     let mut offset_after = |bytes| {
         wal.start_writeback(bytes).unwrap();
         wal.writeback_offset
