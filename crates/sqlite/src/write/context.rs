@@ -244,10 +244,8 @@ impl WriterContext {
     /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
     /// replica, but fail on a replica that applies it in a separate transaction.
     pub(crate) fn needs_own_transaction(&self) -> bool {
-        let has_enforced_foreign_keys =
-            self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
         self.has_fts3_or_fts4_tables.load(Relaxed)
-            || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
+            || self.has_deferred_foreign_keys.load(Relaxed) && self.has_enforced_foreign_keys.load(Relaxed)
     }
 
     /// Returns whether the current entry is forbidden to give `name` to a table, view or index.

@@ -334,6 +334,7 @@ impl<'a> Engine<'a> {
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
+        (self.context.has_enforced_foreign_keys).fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
         if current == wanted {
             return Ok(());
         }
@@ -355,7 +356,6 @@ impl<'a> Engine<'a> {
         self.run_internal(match (setting, on) {
             // `PRAGMA foreign_keys` is a no-op inside a transaction, so use the C API.
             (Setting::ForeignKeys, _) => {
-                self.context.has_enforced_foreign_keys.fetch_or(on, Relaxed);
                 let key = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
                 let set = self.connection().set_db_config(key, on);
                 return set.map(drop).map_err(Error::sqlite("configure the writer"));

@@ -348,16 +348,15 @@ impl DatabaseWriter {
             total_changes: transaction.total_changes,
         };
         let mut run = TransactionRun::new(before, false);
-        let settings = self.settings();
         let engine = self.engine();
-        engine.apply_settings(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
+        engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.allows_savepoints.store(true, Relaxed);
         let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
         let is_committed = (engine.cached_connection).with_memory_limit(self.limits().entry_memory_max, replay);
         engine.context.allows_savepoints.store(false, Relaxed);
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
-        engine.apply_settings(settings)?;
+        self.restore_settings()?;
         let is_committed = is_committed?;
         let is_rolled_back = engine.is_rolled_back();
         let effect = self.state().effect;

@@ -71,8 +71,7 @@ pub struct DatabaseWriter {
     state: ReplicaState,
     /// The `sqlite_quorlite` row as of the last commit.
     committed: ReplicaState,
-    /// The settings that each entry starts with, including uncommitted changes. The connection is reset to these
-    /// settings after each entry.
+    /// The settings that each entry starts with, including uncommitted changes.
     settings: EnabledSettings,
     committed_settings: EnabledSettings,
     /// The position of the last applied entry whose effects are known to be fsynced.
@@ -231,7 +230,7 @@ impl DatabaseWriter {
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         // Restoring the settings after the previous entry may have failed because the disk was full.
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         engine.run_internal("BEGIN IMMEDIATE")?;
         if self.captures_changes() {
             engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
@@ -303,14 +302,15 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        let mut wanted = self.settings;
         if let Some(session) = &request.session {
-            let wanted = self.settings.overridden_by(session);
+            wanted = wanted.overridden_by(session);
             if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
                 let (reply, effect) = (error.into(), self.state.effect);
                 return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
             }
-            engine.apply_settings(wanted)?;
         }
+        engine.apply_settings(wanted)?;
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, || {
@@ -318,7 +318,7 @@ impl DatabaseWriter {
             });
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         outcome
     }
 
@@ -336,9 +336,10 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        engine.apply_settings(self.settings)?;
         let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
         let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         outcome
     }
 
@@ -585,6 +586,14 @@ impl DatabaseWriter {
     pub(crate) fn without_authorizer<T>(&self, read: impl FnOnce(&Connection) -> T) -> T {
         self.engine()
             .without_authorizer(|cached_connection| read(cached_connection.connection()))
+    }
+
+    /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
+    /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
+    /// entry. No internal statement depends on that setting, because no foreign key can reference a system table.
+    pub(super) fn restore_settings(&self) -> Result<(), Error> {
+        let is_enforced = self.context.settings().has(Setting::ForeignKeys);
+        (self.engine()).apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
     }
 
     /// Returns the settings that each entry starts with.
