@@ -22,6 +22,7 @@ use http::json::changes::ChangeView;
 use mutation::Mutation;
 use store::Node;
 use store::apply::changes::reader::ChangeItem;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::machine::RunningNode;
 use crate::plan::SimWorkload;
@@ -273,7 +274,12 @@ impl Mirror {
 
 fn format_row<'v>(values: impl Iterator<Item = Option<&'v Value>>) -> String {
     let null = Value::Text("NULL".to_owned());
-    let texts: Vec<String> = values.map(|value| format!("{:?}", value.unwrap_or(&null))).collect();
+    let format_value = |value: Option<&Value>| match value.unwrap_or(&null) {
+        // Formatting large blobs byte by byte would take a sixth of the simulator's time.
+        Value::Blob(bytes) => format!("Blob({} bytes, hash {:x})", bytes.len(), xxh3_64(bytes)),
+        value => format!("{value:?}"),
+    };
+    let texts: Vec<String> = values.map(format_value).collect();
     texts.join(", ")
 }
 
