@@ -27,6 +27,7 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use command::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use command::rows::CellRef;
@@ -49,6 +50,7 @@ use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
+use crate::read::profiles::StatementProfiles;
 use crate::system_tables;
 use crate::write::alter_column::AlterColumn;
 use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
@@ -57,6 +59,7 @@ use crate::write::transaction::{self, ForkStatementResult, TimedStatement, Trans
 use crate::write::writer;
 
 mod dry_run;
+mod inline;
 #[cfg(test)]
 mod tests;
 
@@ -126,6 +129,11 @@ impl ForkPool {
     /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
     /// mean that the database could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
+        self.open_with(options, None)
+    }
+
+    /// Opens a fork on the connection `idle`, or else on any idle or new connection.
+    fn open_with(&self, options: &ForkOptions, idle: Option<ForkConnection>) -> Result<Fork, Error> {
         if memory::is_under_pressure() {
             return Err(Error::Busy);
         }
@@ -134,7 +142,7 @@ impl ForkPool {
         // limit first, so that idle readers cannot lock out writers.
         let quarters = if options.is_read_only { 3 } else { 4 };
         let is_full = Share::Caches.used() > Share::Caches.limit() / 4 * quarters && self.open_count() > 1;
-        let idle = self.take_idle();
+        let idle = idle.or_else(|| self.take_idle());
         disk::clear_failure();
         // Each connection parses the whole schema, so opening a connection needs memory like a read.
         let memory_scope = MemoryScope::for_read();
@@ -166,6 +174,7 @@ impl ForkPool {
             limits: self.database.limits,
             snapshot,
             has_ended: false,
+            execution_time: Duration::ZERO,
             slot,
         })
     }
@@ -261,6 +270,7 @@ struct ForkConnection {
     generation: Generation,
     /// Revision of the extensions that the connection has loaded.
     extensions_revision: u64,
+    profiles: StatementProfiles,
 }
 
 impl ForkConnection {
@@ -283,6 +293,7 @@ impl ForkConnection {
             schema_version: None,
             generation,
             extensions_revision: revision,
+            profiles: StatementProfiles::default(),
         })
     }
 
@@ -408,6 +419,8 @@ pub struct Fork {
     snapshot: Arc<ForkSnapshot>,
     /// Whether the transaction has ended, so that no more statements can run.
     has_ended: bool,
+    /// The total time that the transaction's statements have taken.
+    execution_time: Duration,
     slot: ForkSlot,
 }
 
@@ -452,8 +465,14 @@ impl Fork {
             clock_us,
             seed,
         };
+        let started_at = Instant::now();
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
         let outcome = self.classify_outcome(outcome);
+        let elapsed = started_at.elapsed();
+        self.execution_time += elapsed;
+        if outcome.is_ok() {
+            connection.record_run(&statement.sql, elapsed);
+        }
         connection.cached_connection.reserve_retained_memory(&memory_scope);
         self.has_ended = outcome.as_ref().map_or(true, |result| result.ended_transaction);
         outcome

@@ -64,6 +64,8 @@ pub struct CachedConnection {
     reservation: RefCell<Reservation>,
     /// Upper estimate of how much the memory usage has changed since the last measurement.
     unmeasured_bytes: Cell<u64>,
+    /// Number of calls to [`Self::clear_cache`], which wraps around.
+    cache_version: Cell<i32>,
 }
 
 #[derive(Default)]
@@ -116,6 +118,7 @@ impl CachedConnection {
             retained: Cell::new(0),
             reservation: RefCell::new(Reservation::new(Share::Caches)),
             unmeasured_bytes: Cell::new(u64::MAX),
+            cache_version: Cell::new(0),
         }
     }
 
@@ -230,6 +233,20 @@ impl CachedConnection {
     /// Finalizes all cached statements.
     pub fn clear_cache(&self) {
         self.cache.borrow_mut().clear();
+        self.cache_version.set(self.cache_version.get().wrapping_add(1));
+    }
+
+    /// Returns a number that changes whenever the cache is cleared, e.g. after a schema change.
+    pub(crate) fn cache_version(&self) -> i32 {
+        self.cache_version.get()
+    }
+
+    /// Returns whether the cache contains `sql` as a client's statement, as opposed to an internal one.
+    pub(crate) fn has_cached_user_statement(&self, sql: &str) -> bool {
+        let cache = self.cache.borrow();
+        cache
+            .get(sql)
+            .is_some_and(|raw| raw.tag != Some(INTERNAL_STATEMENT_TAG))
     }
 
     fn prepare_raw<'q>(&self, sql: &'q str, persistent: bool) -> Result<(Option<RawStatement>, &'q str), SqlError> {

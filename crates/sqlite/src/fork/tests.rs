@@ -18,6 +18,7 @@ use crate::write::transaction::{ForkStatementResult, ReplayOutcome};
 use crate::write::writer::DatabaseWriter;
 
 mod differential;
+mod inline;
 
 const CLOCK_US: i64 = 1_700_000_000_123_000;
 

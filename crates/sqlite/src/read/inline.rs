@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use command::request;
 use command::rows::RowSink;
+use rusqlite::Connection;
 
 use crate::accounting::MemoryScope;
 use crate::allowlist;
@@ -39,7 +40,7 @@ mod tests;
 const QUANTUM_PROGRESS_CALLS: u32 = 4;
 
 /// Time limit for an inline query. A query that has to read pages from disk can reach this limit before the step limit.
-const QUANTUM_TIME: Duration = Duration::from_millis(1);
+pub(crate) const QUANTUM_TIME: Duration = Duration::from_millis(1);
 
 /// Maximum number of VM steps for a statement to be profiled as short. This is half of the step limit for an inline
 /// query, so that the next run is likely to stay within that limit.
@@ -47,7 +48,7 @@ const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as
 
 /// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which
 /// happens before the first statement runs.
-const INLINE_STATEMENTS_MAX: usize = 16;
+pub(crate) const INLINE_STATEMENTS_MAX: usize = 16;
 
 /// Maximum number of opcodes in the bytecode of a statement that may run inline. A longer program is profiled as
 /// [`CostProfile::Unbounded`].
@@ -161,40 +162,36 @@ impl Reader {
         } else {
             CostProfile::Long
         };
-        let known = self.statement_profiles.profile(ready.text);
-        let profile = match known {
-            None => CostProfile::Seen,
-            // Inspect the bytecode only on the second run. Inspection is not worth its cost for one-off statements.
-            Some(CostProfile::Seen) if self.has_only_bounded_steps(ready.text) => profile_from_steps,
-            Some(CostProfile::Seen | CostProfile::Unbounded) => CostProfile::Unbounded,
-            Some(CostProfile::Short | CostProfile::Long) => profile_from_steps,
-        };
-        if known != Some(profile) {
-            self.statement_profiles.set_profile(ready.text, profile);
-        }
+        let inspect = || has_only_bounded_steps(self.connection(), ready.text, |_, _, _| true);
+        (self.statement_profiles).record_run(ready.text, profile_from_steps, || self.authorizer.bypass(inspect));
     }
+}
 
-    /// Inspects the bytecode of `sql`, and returns whether each step takes time linear in the size of the values that
-    /// the step reads.
-    fn has_only_bounded_steps(&self, sql: &str) -> bool {
-        let inspected = self.authorizer.bypass(|| -> rusqlite::Result<bool> {
-            let mut program = self.connection().prepare(&format!("EXPLAIN {sql}"))?;
-            // EXPLAIN lists the program without running it, so parameters do not need to be bound.
-            let mut rows = program.raw_query();
-            let mut length = 0;
-            while let Some(row) = rows.next()? {
-                length += 1;
-                let opcode = row.get_ref(1)?.as_str()?;
-                let operand = row.get_ref(5)?.as_str_or_null()?.unwrap_or_default();
-                if length > PROGRAM_OPCODES_MAX || !is_step_bounded(opcode, operand) {
-                    return Ok(false);
-                }
+/// Inspects the bytecode of `sql`, and returns whether each step takes time linear in the size of the values that the
+/// step reads, and `accepts` each instruction's address, opcode and operand P2. The caller must bypass the authorizer.
+pub(crate) fn has_only_bounded_steps(
+    connection: &Connection,
+    sql: &str,
+    accepts: impl Fn(i64, &str, i64) -> bool,
+) -> bool {
+    let inspect = || -> rusqlite::Result<bool> {
+        let mut program = connection.prepare(&format!("EXPLAIN {sql}"))?;
+        // EXPLAIN lists the program without running it, so parameters do not need to be bound.
+        let mut rows = program.raw_query();
+        let mut length = 0;
+        while let Some(row) = rows.next()? {
+            length += 1;
+            let opcode = row.get_ref(1)?.as_str()?;
+            let operand = row.get_ref(5)?.as_str_or_null()?.unwrap_or_default();
+            let is_bounded = length <= PROGRAM_OPCODES_MAX && is_step_bounded(opcode, operand);
+            if !is_bounded || !accepts(row.get(0)?, opcode, row.get(3)?) {
+                return Ok(false);
             }
-            Ok(true)
-        });
-        // If EXPLAIN fails, treat the statement as unbounded.
-        inspected.unwrap_or(false)
-    }
+        }
+        Ok(true)
+    };
+    // If EXPLAIN fails, treat the statement as unbounded.
+    inspect().unwrap_or(false)
 }
 
 /// Returns whether a VM step with `opcode` takes time at most linear in the size of the values that it reads. For a

@@ -4,7 +4,7 @@ pub(crate) mod authorizer;
 pub(crate) mod inline;
 pub(crate) mod monitor;
 pub(crate) mod pool;
-mod profiles;
+pub(crate) mod profiles;
 pub(crate) mod reader;
 pub mod scheduler;
 pub(crate) mod snapshot;

@@ -16,18 +16,18 @@ const PROFILED_SQL_BYTES_MAX: usize = 2048;
 
 /// The expected cost of a SQL string, based on its earlier runs and its bytecode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CostProfile {
+pub(crate) enum CostProfile {
     /// The statement has run once, and its bytecode has not been inspected yet.
     Seen,
-    /// The statement's last run took at most `inline::SHORT_STEPS_MAX` steps.
+    /// The statement's last run was short enough to run inline.
     Short,
-    /// The statement's last run took more steps, or could not be completed inline.
+    /// The statement's last run took longer, or could not be completed inline.
     Long,
     /// A single step may take unbounded time.
     Unbounded,
 }
 
-/// The cost profiles of SQL strings, shared by all readers of one database.
+/// The cost profiles of SQL strings, shared by all readers of one database or owned by one fork connection.
 pub(crate) struct StatementProfiles {
     pub(super) profiles: Mutex<LruCache<CostProfile>>,
     /// The version of the schema that the profiles were last used with.
@@ -68,6 +68,22 @@ impl StatementProfiles {
     /// Returns whether `sql` is known to be a short read.
     pub(crate) fn is_short(&self, sql: &str) -> bool {
         self.profile(sql) == Some(CostProfile::Short)
+    }
+
+    /// Records a completed run of `sql`, which was `measured` as short or long. `is_bounded` inspects the statement's
+    /// bytecode, and is called at most once per profile.
+    pub(crate) fn record_run(&self, sql: &str, measured: CostProfile, is_bounded: impl FnOnce() -> bool) {
+        let known = self.profile(sql);
+        let profile = match known {
+            None => CostProfile::Seen,
+            // Inspect the bytecode only on the second run. Inspection is not worth its cost for one-off statements.
+            Some(CostProfile::Seen) if is_bounded() => measured,
+            Some(CostProfile::Seen | CostProfile::Unbounded) => CostProfile::Unbounded,
+            Some(CostProfile::Short | CostProfile::Long) => measured,
+        };
+        if known != Some(profile) {
+            self.set_profile(sql, profile);
+        }
     }
 
     pub(super) fn profile(&self, sql: &str) -> Option<CostProfile> {
