@@ -797,8 +797,9 @@ impl Service {
                 // Wait for any request in progress, which may be a COMMIT.
                 if let Some(transaction) = open.transaction.lock().await.take() {
                     let counters = Some(transaction.counters());
-                    transaction.rollback();
+                    let rolled_back = transaction.rollback(caller.timeout);
                     self.0.transactions.record_end(id, TransactionEnd::RolledBack);
+                    rolled_back.await?;
                     return Ok(TransactionReply {
                         counters,
                         ..TransactionReply::default()

@@ -84,6 +84,9 @@ pub enum Mutation {
     KeepOpenTransaction,
     /// The leader proposes writes without executing them first, so they have no timeout (invariant D13).
     ProposeWithoutExecuting,
+    /// A transaction that held the write lock but wrote nothing commits without confirming that its node is still the
+    /// leader (invariant D8).
+    NoFinalConfirmation,
 }
 
 /// The `--mutate` name of each mutation.
@@ -112,6 +115,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("own-foreign-keys", Mutation::OwnForeignKeys),
     ("own-extensions", Mutation::OwnExtensions),
     ("no-result-comparison", Mutation::NoResultComparison),
+    ("no-final-confirmation", Mutation::NoFinalConfirmation),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
     ("commit-before-quorum", Mutation::CommitBeforeQuorum),
     ("keep-open-transaction", Mutation::KeepOpenTransaction),

@@ -421,6 +421,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::NoSqliteSync | Mutation::NoLoadFlush | Mutation::PurgeBeforeDurable => Some(SimFault::Snapshot),
         Mutation::IgnoreForwardKey => Some(SimFault::ConnectionReset),
         Mutation::AgeByClock => Some(SimFault::WrongClock),
+        Mutation::NoFinalConfirmation => Some(SimFault::Isolation),
         Mutation::NoLogFlush
         | Mutation::AckBeforeMajority
         | Mutation::ApplyTwice

@@ -73,6 +73,11 @@ fn detects_a_proposal_that_was_not_executed() {
 }
 
 #[test]
+fn detects_a_stale_read_in_a_transaction_on_a_deposed_leader() {
+    assert_detected("no-final-confirmation", "1..30", &["not strictly serializable"]);
+}
+
+#[test]
 fn detects_a_purge_before_sqlite_is_durable() {
     assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }

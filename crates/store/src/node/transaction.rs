@@ -12,7 +12,9 @@
 //! ```
 //!
 //! Invariants:
-//! * A fork is opened after a linearizable read confirmation, so it contains every previously acknowledged write.
+//! * A transaction ends successfully only if its fork contained every previously acknowledged write. A fork is
+//!   normally opened after a linearizable read confirmation. The holder of the write lock skips that quorum round trip,
+//!   because its COMMIT is replayed from the log anyway. If it ends without committing a write, it confirms then.
 //! * Once a transaction has ended, it rejects all statements. They never run in autocommit mode instead.
 
 mod dry_run;
@@ -24,6 +26,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use command::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
+use command::fault;
 use command::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
     StatementResult, WriteReply,
@@ -41,6 +44,7 @@ use crate::error::{Error, WriteOutcome};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard};
 use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
+use crate::raft::membership;
 use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
@@ -49,6 +53,7 @@ const ALREADY_ENDED_REASON: &str = "the transaction has already ended";
 const ROLLED_BACK_REASON: &str = "an earlier statement rolled back the transaction";
 const LOCK_TIMEOUT_REASON: &str = "timed out waiting for the write lock";
 const READ_CONFLICT_REASON: &str = "another client changed data that the transaction had read";
+const UNCONFIRMED_REASON: &str = "its node is no longer the leader, so the data that it read may have been out of date";
 const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
 const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
 
@@ -122,6 +127,8 @@ struct TransactionState {
     has_written: bool,
     /// Whether a statement caused a rollback.
     has_rolled_back: bool,
+    /// If the fork was opened without confirming leadership with a quorum, the term in which this node was the leader.
+    unconfirmed_term: Option<u64>,
 }
 
 /// Cancels a fork's running statement if the request's future is dropped.
@@ -217,6 +224,18 @@ impl Node {
         self.inner.config.transactions.open_max
     }
 
+    /// Returns the current term if this node is the leader and has applied an entry from that term. Its database then
+    /// contains every acknowledged write, unless a newer leader exists that this node does not know about.
+    fn caught_up_leader_term(&self) -> Option<u64> {
+        let (term, index) = self.inner.raft_node.with_metrics(|metrics| {
+            let last = metrics.last_applied.as_ref()?;
+            let term = last.leader_id.term;
+            (membership::is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
+        })?;
+        // During a quarantine and a resync, the database lags behind what Raft considers applied.
+        (self.applied() >= index).then_some(term)
+    }
+
     /// Submits a COMMIT. Like any write, the COMMIT first waits for the write lock to be released, unless the
     /// transaction itself holds the lock through `lock_guard`.
     async fn submit_commit(
@@ -240,6 +259,16 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
     match entry.timeout_us {
         0 | u64::MAX => Duration::MAX,
         us => Duration::from_micros(us),
+    }
+}
+
+fn linearizable_read(timeout: Duration) -> ReadRequest {
+    ReadRequest {
+        level: ReadLevel::Linearizable,
+        freshness: None,
+        freshness_strict: false,
+        min_index: 0,
+        timeout,
     }
 }
 
@@ -365,11 +394,15 @@ impl InteractiveTransaction {
         state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
         let (fork, environment, started_at) =
             (state.fork.handle(), self.node.inner.environment.clone(), Instant::now());
-        let executed = self.run_in_fork(fork, time_max, move || {
+        let is_short = state.fork.can_run_inline(&statements);
+        let work = move || {
             let results = state.run_all(statements, kind, &environment)?;
             Ok((state, results))
-        });
-        let (mut state, mut results) = executed.await?;
+        };
+        let (mut state, mut results) = match is_short {
+            true => work().map_err(|reason: String| self.end_with_reason(&reason))?,
+            false => self.run_in_fork(fork, time_max, work).await?,
+        };
         let deadline = deadline + started_at.elapsed();
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
@@ -417,21 +450,22 @@ impl InteractiveTransaction {
         deadline: Instant,
     ) -> Result<Box<TransactionState>, Error> {
         let inner = &self.node.inner;
-        let read = ReadRequest {
-            level: ReadLevel::Linearizable,
-            freshness: None,
-            freshness_strict: false,
-            min_index: 0,
-            timeout: deadline.saturating_duration_since(Instant::now()),
-        };
-        self.node.confirm_read(read).await?;
+        let holds_lock = self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held);
+        let unconfirmed_term = self.node.caught_up_leader_term().filter(|_| holds_lock);
+        if unconfirmed_term.is_none() {
+            let timeout = deadline.saturating_duration_since(Instant::now());
+            self.node.confirm_read(linearizable_read(timeout)).await?;
+        }
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             foreign_keys: self.foreign_keys.unwrap_or_else(|| self.node.enforces_foreign_keys()),
             counters,
         };
         let forks = inner.databases.forks();
-        let opened = run_low_priority(inner.environment.runner, move || forks.open(&options)).await?;
+        let opened = match forks.open_inline(&options) {
+            Some(opened) => opened,
+            None => run_low_priority(inner.environment.runner, move || forks.open(&options)).await?,
+        };
         let fork = opened.map_err(|error| match error {
             sqlite::Error::Busy => {
                 Error::Overloaded("too many open transactions or not enough memory; try again later")
@@ -453,6 +487,7 @@ impl InteractiveTransaction {
             is_read_only: options.is_read_only,
             has_written: false,
             has_rolled_back: false,
+            unconfirmed_term,
         }))
     }
 
@@ -477,6 +512,8 @@ impl InteractiveTransaction {
             return Ok((state, results));
         }
         latest.entry.timeout_us = state.entry.timeout_us;
+        // The first fork was confirmed, and this one is at least as recent.
+        latest.unconfirmed_term = None;
         let replayed = self.run_in_fork(latest.fork.handle(), replay_time_max(&state.entry), move || {
             let results = latest.replay(state.entry.statements, sent_count)?;
             Ok(results.map(|results| (latest, results)))
@@ -495,7 +532,6 @@ impl InteractiveTransaction {
         work: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, Error> {
         let mut cancel = CancelOnDrop(Some(fork));
-        // Never run the statements directly on the async task, where they could not be canceled.
         let running = run_low_priority(self.node.inner.environment.runner, work);
         let Ok(executed) = tokio::time::timeout(time_max, running).await else {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
@@ -528,8 +564,9 @@ impl InteractiveTransaction {
                         return Ok(CommitOutcome::ForeignKeyViolation(violation));
                     }
                     if !state.has_written {
-                        self.end_with_reason(ALREADY_ENDED_REASON);
-                        return Ok(CommitOutcome::Committed(state.fork.base_index()));
+                        let index = state.fork.base_index();
+                        self.end_without_write(state, timeout).await?;
+                        return Ok(CommitOutcome::Committed(index));
                     }
                     state.entry
                 }
@@ -572,8 +609,38 @@ impl InteractiveTransaction {
         }
     }
 
-    /// Rolls the transaction back. Equivalent to dropping it.
-    pub fn rollback(self) {}
+    /// Rolls the transaction back.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::TransactionAborted`] if the data that the transaction read may have been out of date. The
+    /// transaction is rolled back regardless.
+    pub fn rollback(mut self, timeout: Duration) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(async move {
+            match mem::replace(&mut self.phase, Phase::NotStarted) {
+                Phase::Open(state) => self.end_without_write(state, timeout).await,
+                Phase::NotStarted | Phase::Unsent(_) | Phase::Ended(_) => Ok(()),
+            }
+        })
+    }
+
+    /// Ends a transaction that appends no entry, and confirms that its fork was up to date if that is not yet known.
+    async fn end_without_write(&mut self, state: Box<TransactionState>, timeout: Duration) -> Result<(), Error> {
+        let unconfirmed_term = state.unconfirmed_term;
+        fault!(NoFinalConfirmation, let unconfirmed_term = None);
+        drop(state);
+        self.lock_guard = None;
+        self.end_with_reason(ALREADY_ENDED_REASON);
+        if unconfirmed_term.is_none() {
+            return Ok(());
+        }
+        // If a quorum still accepts this node in the same term, no other leader can have committed a write.
+        let confirmed = self.node.confirm_read(linearizable_read(timeout)).await;
+        match confirmed.is_ok() && self.node.caught_up_leader_term() == unconfirmed_term {
+            true => Ok(()),
+            false => Err(self.end_with_reason(UNCONFIRMED_REASON)),
+        }
+    }
 
     /// Returns the session counters after the last statement.
     pub fn counters(&self) -> SessionCounters {

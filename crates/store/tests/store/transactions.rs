@@ -64,7 +64,7 @@ async fn transaction_is_visible_only_after_commit() {
     assert_eq!(read_stock(&leader).await, ["3"]);
     let mut rolled_back = begin_transaction(&leader, TransactionMode::Write).await;
     run_ok(&mut rolled_back, "DELETE FROM stock").await;
-    rolled_back.rollback();
+    rolled_back.rollback(TIMEOUT).await.expect("a leader with a quorum");
     assert_eq!(read_stock(&leader).await, ["3"]);
 }
 
@@ -208,4 +208,21 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
     execute_ok(&leader, &["INSERT INTO stock VALUES(1, 2)"]).await;
     assert_eq!(read_stock(&leader).await, ["2"]);
     assert!(leader.active_writes().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
+    for is_commit in [true, false] {
+        let (mut cluster, leader) = form_cluster_with_stock_table().await;
+        let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
+        cluster.stop_a_follower(&leader).await;
+        cluster.stop_a_follower(&leader).await;
+        // The first statement needs no quorum.
+        run_ok(&mut transaction, "SELECT n FROM stock").await;
+        let ended = match is_commit {
+            true => transaction.commit(make_commit_key("read"), TIMEOUT).await.map(drop),
+            false => transaction.rollback(TIMEOUT).await,
+        };
+        assert!(matches!(ended, Err(Error::TransactionAborted(_))), "{ended:?}");
+    }
 }

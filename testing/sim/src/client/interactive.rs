@@ -60,12 +60,12 @@ impl SimClient {
         // operations would change which seeds detect the other mutations.
         let is_enabled =
             self.world.plan.has_all_safeguards || mutation::is_active(mutation::Mutation::NoResultComparison);
-        is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
+        targets_stale_reads() || is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
     }
 
     /// Runs one interactive transaction. A transfer is retried after a conflict.
     pub(super) async fn run_interactive(&mut self) {
-        if self.interactive_rng.one_in(3) {
+        if targets_stale_reads() || self.interactive_rng.one_in(3) {
             self.run_interactive_list_transaction().await;
         } else {
             self.run_transfer().await;
@@ -131,6 +131,10 @@ impl SimClient {
 
     async fn run_interactive_list_transaction(&mut self) {
         let (id, mut steps) = self.generate_steps();
+        // A write on a deposed leader keeps the write lock until it times out, which would lock out the readers.
+        if targets_stale_reads() && !self.interactive_rng.one_in(4) {
+            steps.retain(|step| matches!(step, ListStep::Read { .. }));
+        }
         let begin = self.world.trace.next_logical_time();
         let outcome = match self.begin_transaction().await {
             Some(open) => self.run_steps(open, &mut steps).await,
@@ -179,7 +183,13 @@ impl SimClient {
         let mode = *self.interactive_rng.pick(&TRANSACTION_MODES);
         let machine = match mode {
             TransactionMode::Concurrent => self.interactive_rng.index(self.world.machines.len()),
-            _ => self.world.leader()?.0,
+            // Include a deposed leader that does not know about its successor yet.
+            _ => {
+                let is_leader =
+                    |id: &MachineId| self.world.machines[*id].running().is_some_and(|it| it.node.is_leader());
+                let leaders: Vec<MachineId> = (0..self.world.machines.len()).filter(is_leader).collect();
+                *leaders.get(self.interactive_rng.index(leaders.len().max(1)))?
+            }
         };
         let running = self.world.machines[machine].running()?;
         self.world.machines[machine].wait_unpaused().await;
@@ -305,6 +315,11 @@ impl SimClient {
             transaction_outcome
         }
     }
+}
+
+/// Returns whether this is a mutation run that needs many read-only transactions to expose its bug.
+fn targets_stale_reads() -> bool {
+    mutation::is_active(mutation::Mutation::NoFinalConfirmation)
 }
 
 /// Returns the integer in the first cell of the first result, or `None` if there is no such integer.
