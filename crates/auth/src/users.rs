@@ -14,6 +14,9 @@
 //! typo, and the file is rejected. For example, `"passwrd"` would otherwise leave the password empty, `"table"` would
 //! allow all tables, and `"expiry"` would create a token that never expires.
 //!
+//! These rules are why the file is not read with `common::config_file`, which only warns about typos, accepts repeated
+//! fields, and treats an empty string as missing.
+//!
 //! Passwords are chosen by people and need a slow hash. Tokens are random, so SHA-256 is sufficient.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -25,6 +25,7 @@ use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
+use common::Backoff;
 use memory::{Reservation, Share};
 use store::error::WriteOutcome;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -54,6 +55,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Delay between attempts to send a batch.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Maximum delay before a discarded request is retried.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
 /// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
@@ -365,6 +369,7 @@ async fn retry_while_discarded(
     identity: &CallerIdentity,
 ) -> QueueResult {
     let (mut resource_retries, mut limit_retries) = (0, 0);
+    let mut backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY_MAX);
     loop {
         let Discarded { error, statements } = match attempt {
             Ok(result) => return result,
@@ -379,7 +384,7 @@ async fn retry_while_discarded(
             _ => return to_failure(&error, NOT_APPENDED),
         };
         record_retry(service, &error);
-        tokio::time::sleep(RETRY_DELAY * (1 << *retries)).await;
+        tokio::time::sleep(backoff.next_delay()).await;
         *retries += 1;
         attempt = propose_batch(service, statements, identity).await;
     }
