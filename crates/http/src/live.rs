@@ -748,15 +748,12 @@ fn make_full_result_message(result: &Result<ResultSet, String>) -> Bytes {
     json.begin_object();
     match result {
         Ok(result) => {
-            json.key("index");
-            json.integer(result.index);
-            json.key("columns");
-            json.raw(&result.columns);
+            json.key("index").integer(result.index);
+            json.key("columns").raw(&result.columns);
             write_rows(&mut json, "rows", &result.rows.iter().collect::<Vec<_>>());
         }
         Err(error) => {
-            json.key("error");
-            json.string(error);
+            json.key("error").string(error);
         }
     }
     json.end_object();
@@ -806,8 +803,7 @@ fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSe
     removed.retain(|row| !changed_keys.contains(&row.key[..]));
     let mut json = JsonWriter::appending_to(OutputBuffer::new(Share::Subscriptions, 0));
     json.begin_object();
-    json.key("index");
-    json.integer(new.index);
+    json.key("index").integer(new.index);
     for (name, rows) in [("added", &added), ("changed", &changed), ("removed", &removed)] {
         if !rows.is_empty() {
             write_rows(&mut json, name, rows);
@@ -818,8 +814,7 @@ fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSe
 }
 
 fn write_rows(json: &mut JsonWriter, name: &str, rows: &[&Row]) {
-    json.key(name);
-    json.begin_array();
+    json.key(name).begin_array();
     rows.iter().for_each(|row| json.raw(&row.json));
     json.end_array();
 }

@@ -23,7 +23,7 @@ use service::{Error, FailureKind, Permission, Service};
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::{self, ApiRoute, GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route};
 use crate::failure;
-use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
 
@@ -77,8 +77,7 @@ async fn handle_nodes(request: &mut ApiRequest) -> ApiResponse {
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     if request.params.text("ver").as_deref() == Some("2") {
-        json.key("nodes");
-        json.begin_array();
+        json.key("nodes").begin_array();
         nodes.iter().for_each(|node| node.write_json(&mut json));
         json.end_array();
     } else {
@@ -126,44 +125,33 @@ impl NodeReport {
     fn write_json(&self, json: &mut JsonWriter) {
         let reported = self.reported.as_ref().ok();
         json.begin_object();
-        json.key("id");
-        json.string(&self.member.peer.name);
+        json.key("id").string(&self.member.peer.name);
         if let Some(reported) = reported {
-            json.key("api_addr");
-            json.string(&reported.api_url);
+            json.key("api_addr").string(&reported.api_url);
         }
-        json.key("addr");
-        json.string(&self.member.peer.address);
-        json.key("version");
-        json.string(reported.map_or("", |reported| &reported.version));
-        json.key("voter");
-        json.boolean(self.member.voter && !self.member.catching_up);
-        json.key("reachable");
-        json.boolean(reported.is_some());
-        json.key("leader");
-        json.boolean(reported.is_some_and(|reported| reported.is_leader));
+        json.key("addr").string(&self.member.peer.address);
+        json.key("version")
+            .string(reported.map_or("", |reported| &reported.version));
+        json.key("voter").boolean(self.member.voter && !self.member.catching_up);
+        json.key("reachable").boolean(reported.is_some());
+        json.key("leader")
+            .boolean(reported.is_some_and(|reported| reported.is_leader));
         if let Some(reported) = reported.filter(|reported| !reported.quarantine.is_empty()) {
-            json.key("quarantine");
-            json.string(&reported.quarantine);
+            json.key("quarantine").string(&reported.quarantine);
         }
         if self.member.catching_up {
-            json.key("catching_up");
-            json.boolean(true);
+            json.key("catching_up").boolean(true);
         }
         if let Some(reported) = reported.filter(|reported| reported.applied_index > 0) {
-            json.key("applied_index");
-            json.integer(reported.applied_index);
+            json.key("applied_index").integer(reported.applied_index);
         }
         match &self.reported {
             Ok(reported) => {
-                json.key("time");
-                json.value(|out| writer::push_float(out, writer::to_seconds(reported.elapsed)));
-                json.key("time_s");
-                json.string(duration::format_duration(reported.elapsed));
+                json.key("time").seconds(reported.elapsed);
+                json.key("time_s").string(duration::format_duration(reported.elapsed));
             }
             Err(error) => {
-                json.key("error");
-                json.string(error);
+                json.key("error").string(error);
             }
         }
         json.end_object();
@@ -429,10 +417,8 @@ async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
     };
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
-    json.key("index");
-    json.integer(content.index);
-    json.key("hash");
-    json.string(format!("{:016x}", content.hash));
+    json.key("index").integer(content.index);
+    json.key("hash").string(format!("{:016x}", content.hash));
     json.end_object();
     ApiResponse::json(json.out)
 }
@@ -484,8 +470,7 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     }
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
-    json.key("queries");
-    json.begin_array();
+    json.key("queries").begin_array();
     let reads = request.service().reads().queries.all().into_iter();
     let reads = reads.map(|read| (read.id, "read", read.sql(), read.started_at.elapsed(), read.client));
     let writes = request.service().active_writes().into_iter().map(|write| {
@@ -500,14 +485,10 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     queries.sort_by_key(|(id, ..)| *id);
     for (id, kind, sql, age, client) in queries {
         json.begin_object();
-        json.key("id");
-        json.integer(id);
-        json.key("kind");
-        json.string(kind);
-        json.key("sql");
-        json.string(sql);
-        json.key("age");
-        json.value(|out| writer::push_float(out, writer::to_seconds(age)));
+        json.key("id").integer(id);
+        json.key("kind").string(kind);
+        json.key("sql").string(sql);
+        json.key("age").seconds(age);
         json.key("client");
         match client {
             Some(client) => json.string(client.to_string()),

@@ -28,7 +28,7 @@ use crate::json::reader::{self, ParseError};
 use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
-use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
 
@@ -546,25 +546,20 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
     let style = request.params.style();
     let mut json = JsonWriter::new(Pretty::from(style.pretty));
     json.begin_object();
-    json.key("results");
-    json.begin_array();
+    json.key("results").begin_array();
     json.out.begin_attempt();
     for (statement, syntax) in statements.iter().zip(syntaxes) {
         json.begin_object();
-        json.key("original");
-        json.string(&statement.sql);
+        json.key("original").string(&statement.sql);
         match syntax {
             SyntaxCheck::Valid => {
-                json.key("rewritten");
-                json.string(&statement.sql);
+                json.key("rewritten").string(&statement.sql);
             }
             SyntaxCheck::Empty => {
-                json.key("error");
-                json.string(NO_STATEMENT_MESSAGE);
+                json.key("error").string(NO_STATEMENT_MESSAGE);
             }
             SyntaxCheck::Invalid(error) => {
-                json.key("error");
-                json.string(error);
+                json.key("error").string(error);
             }
         }
         json.end_object();
@@ -574,8 +569,7 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
     }
     json.end_array();
     if style.timings {
-        json.key("time");
-        json.value(|out| writer::push_float(out, writer::to_seconds(request.caller.started_at.elapsed())));
+        json.key("time").seconds(request.caller.started_at.elapsed());
     }
     json.end_object();
     ApiResponse::json(json.out)

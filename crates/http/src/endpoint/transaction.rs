@@ -84,8 +84,8 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
         Ok(served) => {
             let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
             json.begin_object();
-            json.key("transaction");
-            json.string(served.response.token.unwrap_or_default().to_string());
+            json.key("transaction")
+                .string(served.response.token.unwrap_or_default().to_string());
             json.end_object();
             endpoint::with_served_by(request, ApiResponse::json(json.out), served.served_by.as_deref())
         }
@@ -102,8 +102,7 @@ async fn handle_commit(request: &mut ApiRequest) -> ApiResponse {
         Ok(served) => {
             let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
             json.begin_object();
-            json.key("raft_index");
-            json.integer(served.response.index);
+            json.key("raft_index").integer(served.response.index);
             json.end_object();
             let mut response = ApiResponse::json(json.out);
             response.index = served.response.index;

@@ -80,11 +80,9 @@ impl PartCounter {
             return;
         }
         self.count += 1;
-        json.key("part");
-        json.integer(self.count);
+        json.key("part").integer(self.count);
         if is_last {
-            json.key("last");
-            json.boolean(true);
+            json.key("last").boolean(true);
             self.count = 0;
         }
     }
@@ -122,33 +120,27 @@ impl ChangeView {
     }
 
     fn write_rows(&self, json: &mut JsonWriter, group: &ChangeGroup, rows: &[&Change]) {
-        json.key("index");
-        json.integer(group.index);
+        json.key("index").integer(group.index);
         if group.clock_us / US_PER_MS != 0 {
-            json.key("commit_timestamp");
-            json.integer(group.clock_us / US_PER_MS);
+            json.key("commit_timestamp").integer(group.clock_us / US_PER_MS);
         }
-        json.key("events");
-        json.begin_array();
+        json.key("events").begin_array();
         rows.iter().for_each(|change| self.write_event(json, group, change));
         json.end_array();
     }
 
     fn write_event(&self, json: &mut JsonWriter, group: &ChangeGroup, change: &Change) {
         json.begin_object();
-        json.key("op");
-        json.string(match change.kind() {
+        json.key("op").string(match change.kind() {
             ChangeKind::Insert => "INSERT",
             ChangeKind::Update => "UPDATE",
             ChangeKind::Delete => "DELETE",
             ChangeKind::Schema | ChangeKind::Redefined | ChangeKind::Renamed => "SCHEMA",
         });
-        json.key("table");
-        json.string(table_name(group, change));
+        json.key("table").string(table_name(group, change));
         for (name, row_id) in [("new_row_id", change.new_row_id), ("old_row_id", change.old_row_id)] {
             if row_id != 0 {
-                json.key(name);
-                json.integer(row_id);
+                json.key(name).integer(row_id);
             }
         }
         if !self.row_ids_only {
@@ -205,12 +197,9 @@ pub fn write_cell(json: &mut JsonWriter, cell: CellRef<'_>) {
 /// Writes a gap message, which reports that the changes of log entries `from` through `to` are no longer retained.
 pub fn write_gap(json: &mut JsonWriter, from: u64, to: u64) {
     json.begin_object();
-    json.key("gap");
-    json.begin_object();
-    json.key("from");
-    json.integer(from);
-    json.key("to");
-    json.integer(to);
+    json.key("gap").begin_object();
+    json.key("from").integer(from);
+    json.key("to").integer(to);
     json.end_object();
     json.end_object();
 }
@@ -287,14 +276,11 @@ impl FeedEncoder {
         match content {
             MessageContent::Rows(rows) => self.view.write_rows(json, group, rows),
             MessageContent::Schema(sql) => {
-                json.key("schema");
-                json.integer(group.index);
-                json.key("sql");
-                json.string(sql);
+                json.key("schema").integer(group.index);
+                json.key("sql").string(sql);
             }
             MessageContent::Reset => {
-                json.key("reset");
-                json.integer(group.index);
+                json.key("reset").integer(group.index);
             }
         }
     }

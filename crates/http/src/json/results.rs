@@ -131,8 +131,7 @@ impl ResultsWriter {
     pub fn new(style: ResponseStyle, shape: ElementShape) -> Self {
         let mut json = JsonWriter::new(Pretty::from(style.pretty));
         json.begin_object();
-        json.key("results");
-        json.begin_array();
+        json.key("results").begin_array();
         Self {
             json,
             style,
@@ -187,38 +186,31 @@ impl ResultsWriter {
 
     fn write_trailing_fields(&mut self, tail: &ResponseTail) {
         if let Some(error) = &tail.error {
-            self.json.key("error");
-            self.json.string(error);
+            self.json.key("error").string(error);
             self.write_sqlite_code(tail.sqlite_code);
         }
         self.write_time(tail.elapsed);
         if tail.sequence > 0 {
-            self.json.key("sequence_number");
-            self.json.integer(tail.sequence);
+            self.json.key("sequence_number").integer(tail.sequence);
         }
         if self.style.raft_index && tail.index > 0 {
-            self.json.key("raft_index");
-            self.json.integer(tail.index);
+            self.json.key("raft_index").integer(tail.index);
         }
         if let Some(code) = &tail.code {
-            self.json.key("code");
-            self.json.string(code.as_bytes());
+            self.json.key("code").string(code.as_bytes());
         }
     }
 
     /// Writes the name of SQLite's result code, unless `code` is 0.
     fn write_sqlite_code(&mut self, code: i32) {
         if code != 0 {
-            self.json.key("sqlite_code");
-            self.json.string(code_name(code));
+            self.json.key("sqlite_code").string(code_name(code));
         }
     }
 
     fn write_time(&mut self, elapsed: Duration) {
         if self.style.timings && !elapsed.is_zero() {
-            self.json.key("time");
-            self.json
-                .value(|out| writer::push_float(out, writer::to_seconds(elapsed)));
+            self.json.key("time").seconds(elapsed);
         }
     }
 
@@ -235,8 +227,7 @@ impl ResultsWriter {
 
     fn write_warning(&mut self) {
         if let Some(warning) = self.warnings.next().flatten() {
-            self.json.key("warning");
-            self.json.string(warning);
+            self.json.key("warning").string(warning);
         }
     }
 
@@ -247,14 +238,12 @@ impl ResultsWriter {
             ("rows_affected", counters.rows_affected),
         ] {
             if value != 0 {
-                self.json.key(key);
-                self.json.integer(value);
+                self.json.key(key).integer(value);
             }
         }
         self.write_time(elapsed);
         if self.style.associative {
-            self.json.key("rows");
-            self.json.null();
+            self.json.key("rows").null();
         }
         self.write_warning();
         self.json.end_object();
@@ -286,33 +275,28 @@ impl ResultsWriter {
         let cell = |at: usize| first.and_then(|cells| cells.get(at));
         if self.style.associative {
             if !columns.is_empty() {
-                self.json.key("types");
-                self.json.begin_object();
+                self.json.key("types").begin_object();
                 for at in column_order(columns) {
                     self.json.encoded_key(&columns[*at].key);
                     self.json.string(columns[*at].type_name(cell(*at)));
                 }
                 self.json.end_object();
             }
-            self.json.key("rows");
-            self.json.begin_array();
+            self.json.key("rows").begin_array();
             return;
         }
         if !columns.is_empty() {
-            self.json.key("columns");
-            self.json.begin_array();
+            self.json.key("columns").begin_array();
             columns.iter().for_each(|column| self.json.raw(&column.key));
             self.json.end_array();
-            self.json.key("types");
-            self.json.begin_array();
+            self.json.key("types").begin_array();
             for (at, column) in columns.iter().enumerate() {
                 self.json.string(column.type_name(cell(at)));
             }
             self.json.end_array();
         }
         if first.is_some() {
-            self.json.key("values");
-            self.json.begin_array();
+            self.json.key("values").begin_array();
         }
     }
 
@@ -404,8 +388,7 @@ impl ResultsWriter {
             None if element.has_rows => self.json.end_array(),
             None => self.write_empty_rows(),
         }
-        self.json.key("error");
-        self.json.string(error);
+        self.json.key("error").string(error);
         self.write_sqlite_code(sqlite_code);
         self.write_time(elapsed);
         self.json.end_object();
@@ -413,8 +396,7 @@ impl ResultsWriter {
 
     fn write_empty_rows(&mut self) {
         if self.style.associative {
-            self.json.key("rows");
-            self.json.begin_array();
+            self.json.key("rows").begin_array();
             self.json.end_array();
         }
     }
@@ -510,8 +492,7 @@ impl RowSink for ResultsWriter {
                     self.write_empty_rows();
                 }
                 if let ResultEnd::Failed(error) = end {
-                    self.json.key("error");
-                    self.json.string(error.message);
+                    self.json.key("error").string(error.message);
                     self.write_sqlite_code(error.code);
                 }
                 self.json.end_object();

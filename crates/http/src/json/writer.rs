@@ -84,11 +84,17 @@ impl JsonWriter {
         self.end_container(b']');
     }
 
-    /// Writes an object's next key.
-    pub fn key(&mut self, key: &str) {
+    /// Writes the name of an object member. The member's value must follow, e.g. `json.key("id").integer(7)`.
+    pub fn key(&mut self, key: &str) -> &mut Self {
         self.write_separator();
         push_string(&mut self.out, key.as_bytes());
         self.write_colon();
+        self
+    }
+
+    /// Writes a duration as a number of seconds.
+    pub fn seconds(&mut self, duration: Duration) {
+        self.value(|out| push_float(out, duration.as_secs_f64()));
     }
 
     /// Like [`Self::key`], for a key that [`push_string`] has already encoded.
@@ -398,11 +404,6 @@ pub fn push_float(out: &mut OutputBuffer, value: f64) {
     } else {
         push_exponent_notation(out, &digits, point);
     }
-}
-
-/// Converts a duration to seconds.
-pub fn to_seconds(duration: Duration) -> f64 {
-    duration.as_secs() as f64 + f64::from(duration.subsec_nanos()) / 1e9
 }
 
 /// Returns the significant digits of a positive decimal number and the position of the decimal point relative to the
