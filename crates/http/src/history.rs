@@ -13,6 +13,8 @@ use service::node::{BUCKET_BOUNDS_US, Role};
 use service::{Error, Service};
 use tokio::time::MissedTickBehavior;
 
+use crate::endpoint::metrics::database_file_bytes;
+
 #[cfg(test)]
 mod tests;
 
@@ -80,11 +82,7 @@ impl MetricsHistory {
 impl MetricsSample {
     fn collect(service: &Service) -> Result<Self, Error> {
         let (status, metrics) = (service.status()?, service.store_metrics()?);
-        let bytes = |suffix: &str| {
-            let mut path = status.database.clone().into_os_string();
-            path.push(suffix);
-            std::fs::metadata(path).map_or(0, |file| file.len())
-        };
+
         let lag = |matched: &u64| status.last_log.0.saturating_sub(*matched);
         let [execute, ..] = &service.metrics().durations;
         Ok(Self {
@@ -94,7 +92,7 @@ impl MetricsSample {
             applied_entries_total: metrics.applied_entries.load(Ordering::Relaxed),
             reads_total: metrics.reads.iter().map(|reads| reads.load(Ordering::Relaxed)).sum(),
             log_bytes: status.log_bytes,
-            database_bytes: bytes("") + bytes("-wal"),
+            database_bytes: database_file_bytes(&status, "") + database_file_bytes(&status, "-wal"),
             resident_memory_bytes: ProcessMemory::read().resident,
             execute_duration_buckets: execute.snapshot().counts.to_vec(),
             follower_lag_entries: status

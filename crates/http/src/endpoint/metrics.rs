@@ -58,9 +58,8 @@ fn render_metrics(state: &ApiState) -> String {
     write_process_metrics(&mut page);
     write_disk_metrics(&mut page, &state.options.store);
     write_request_metrics(&mut page, state);
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_users_file_invalid",
-        MetricType::Gauge,
         "1 if the -auth file is invalid and the previously loaded users are still active.",
         u8::from(state.service.access().reload_error().is_some()),
     );
@@ -79,15 +78,13 @@ fn write_open_store_metrics(page: &mut MetricsPage, service: &Service) -> Result
 }
 
 fn write_memory_metrics(page: &mut MetricsPage) {
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_memory_limit_bytes",
-        MetricType::Gauge,
         "Memory limit of the node in bytes.",
         memory::limit(),
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_memory_pressure",
-        MetricType::Gauge,
         "1 if the node is rejecting work because its memory use is near the limit.",
         u8::from(memory::is_under_pressure()),
     );
@@ -110,28 +107,24 @@ fn write_memory_metrics(page: &mut MetricsPage) {
 fn write_process_metrics(page: &mut MetricsPage) {
     write_memory_metrics(page);
     let memory = ProcessMemory::read();
-    page.write_unlabeled(
+    page.write_gauge(
         "process_resident_memory_bytes",
-        MetricType::Gauge,
         "Resident memory size in bytes.",
         memory.resident,
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "process_virtual_memory_bytes",
-        MetricType::Gauge,
         "Virtual memory size in bytes.",
         memory.virtual_size,
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "process_open_fds",
-        MetricType::Gauge,
         "Number of open file descriptors.",
         count_open_files(),
     );
     let panics = panic_counts();
-    page.write_unlabeled(
+    page.write_counter(
         "quorlite_panics_total",
-        MetricType::Counter,
         "Total number of panics in requests and background tasks; each indicates a bug.",
         panics.count,
     );
@@ -151,15 +144,13 @@ fn write_disk_metrics(page: &mut MetricsPage, store: &Config) {
     let Some(free) = free_disk_bytes(&store.dir) else {
         return;
     };
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_disk_free_bytes",
-        MetricType::Gauge,
         "Free disk space for the data directory in bytes.",
         free,
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_disk_watermark_bytes",
-        MetricType::Gauge,
         "Minimum free disk space in bytes required to accept writes.",
         store.disk_watermark,
     );
@@ -168,11 +159,7 @@ fn write_disk_metrics(page: &mut MetricsPage, store: &Config) {
 fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     let service = &state.service;
     let (counters, queue) = (service.counters(), service.queue());
-    let name = "quorlite_http_events_total";
-    page.begin_family(name, MetricType::Counter, "Counters from the http map of /debug/vars.");
-    for (event, count) in counters.requests.all() {
-        page.write_sample(name, &[("event", event)], count);
-    }
+    page.write_events("quorlite_http_events_total", "http", counters.requests.all());
     let name = "quorlite_request_duration_seconds";
     page.begin_family(
         name,
@@ -182,37 +169,29 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     for (operation, durations) in OPERATION_NAMES.iter().zip(&service.metrics().durations) {
         write_histogram(page, name, &[("operation", operation)], durations);
     }
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_reads_running",
-        MetricType::Gauge,
         "Number of running or waiting reads.",
         service.reads().queries.count(),
     );
-    page.write_unlabeled(
+    page.write_counter(
         "quorlite_reads_spilled_total",
-        MetricType::Counter,
         "Total number of reads whose results were spilled to disk for a slow client.",
         service.reads().spilled.load(Ordering::Relaxed),
     );
     write_transaction_metrics(page, service);
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_queue_requests",
-        MetricType::Gauge,
         "Number of writes waiting in the write queue.",
         queue.pending_count(),
     );
-    let name = "quorlite_queue_events_total";
-    page.begin_family(name, MetricType::Counter, "Counters from the queue map of /debug/vars.");
-    for (event, count) in counters.queue.all() {
-        page.write_sample(name, &[("event", event)], count);
-    }
+    page.write_events("quorlite_queue_events_total", "queue", counters.queue.all());
 }
 
 fn write_transaction_metrics(page: &mut MetricsPage, service: &Service) {
     let transactions = service.transactions().counts();
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_transactions_open",
-        MetricType::Gauge,
         "Number of open interactive transactions on this node.",
         transactions.open,
     );
@@ -237,31 +216,24 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
     let Some(backups) = service.auto_backup().current_state() else {
         return;
     };
-    let name = "quorlite_auto_backup_events_total";
-    page.begin_family(
-        name,
-        MetricType::Counter,
-        "Counters from the uploader map of /debug/vars.",
+    page.write_events(
+        "quorlite_auto_backup_events_total",
+        "uploader",
+        service.counters().uploader.all(),
     );
-    for (event, count) in service.counters().uploader.all() {
-        page.write_sample(name, &[("event", event)], count);
-    }
     let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_auto_backup_last_time_seconds",
-        MetricType::Gauge,
         "Unix time of the last automatic backup completed by this process, or 0 if none.",
         backups.last.map_or(0.0, |last| unix_time(last).as_secs_f64()),
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_auto_backup_uploaded_bytes",
-        MetricType::Gauge,
         "Bytes uploaded so far for the backup in progress.",
         backups.uploaded_bytes.unwrap_or(0),
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_auto_backup_failing",
-        MetricType::Gauge,
         "1 if the last automatic backup attempt failed.",
         u8::from(backups.error.is_some()),
     );
@@ -273,15 +245,13 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
 /// Writes the log archive metrics, which exist only on the leader.
 fn write_archive_metrics(page: &mut MetricsPage, archive: &LogArchiveStatus) {
     let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64().to_string();
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_archive_age_seconds",
-        MetricType::Gauge,
         "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
         archive.restorable_until.map_or("+Inf".to_owned(), age),
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_archive_failing",
-        MetricType::Gauge,
         "1 if the log archive is behind because of an error.",
         u8::from(archive.error.is_some()),
     );
@@ -316,7 +286,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
     write_health_metrics(page, &status.health);
     let contact = status.last_contact.map_or(f64::NAN, |since| since.as_secs_f64());
     let help = "Time in seconds since this node's last contact with the leader.";
-    page.write_unlabeled("quorlite_raft_last_contact_seconds", Gauge, help, contact);
+    page.write_gauge("quorlite_raft_last_contact_seconds", help, contact);
     let name = "quorlite_raft_follower_lag_entries";
     page.begin_family(
         name,
@@ -365,33 +335,29 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
         write_histogram(page, name, &[("stage", stage)], durations);
     }
     let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-    let entries = count(&metrics.applied_entries);
-    page.write_unlabeled(
+
+    page.write_counter(
         "quorlite_applied_entries_total",
-        MetricType::Counter,
         "Total number of applied log entries.",
-        entries,
+        count(&metrics.applied_entries),
     );
-    let batches = count(&metrics.applied_batches);
-    page.write_unlabeled(
+
+    page.write_counter(
         "quorlite_applied_batches_total",
-        MetricType::Counter,
         "Total number of apply batches (SQLite transactions).",
-        batches,
+        count(&metrics.applied_batches),
     );
-    let changes = count(&metrics.leader_changes);
-    page.write_unlabeled(
+
+    page.write_counter(
         "quorlite_raft_leader_changes_total",
-        MetricType::Counter,
         "Total number of observed leader changes.",
-        changes,
+        count(&metrics.leader_changes),
     );
-    let won = count(&metrics.elections_won);
-    page.write_unlabeled(
+
+    page.write_counter(
         "quorlite_raft_elections_won_total",
-        MetricType::Counter,
         "Total number of times that this node became the leader.",
-        won,
+        count(&metrics.elections_won),
     );
     let name = "quorlite_reads_total";
     page.begin_family(
@@ -414,32 +380,19 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
 }
 
 fn write_database_metrics(page: &mut MetricsPage, (open, open_max): (usize, usize), status: &NodeStatus) {
-    let bytes = |suffix: &str| {
-        let mut path = status.database.clone().into_os_string();
-        path.push(suffix);
-        std::fs::metadata(path).map_or(0, |metadata| metadata.len())
-    };
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_database_bytes",
-        MetricType::Gauge,
         "Size of the database file in bytes.",
-        bytes(""),
+        database_file_bytes(status, ""),
     );
-    page.write_unlabeled(
+    page.write_gauge(
         "quorlite_wal_bytes",
-        MetricType::Gauge,
         "Size of SQLite's write-ahead log in bytes.",
-        bytes("-wal"),
+        database_file_bytes(status, "-wal"),
     );
-    page.write_unlabeled(
-        "quorlite_readers_open",
-        MetricType::Gauge,
-        "Number of open read connections.",
-        open,
-    );
-    page.write_unlabeled(
+    page.write_gauge("quorlite_readers_open", "Number of open read connections.", open);
+    page.write_gauge(
         "quorlite_readers_max",
-        MetricType::Gauge,
         "Maximum number of read connections, or 0 if unlimited.",
         open_max,
     );
@@ -447,28 +400,9 @@ fn write_database_metrics(page: &mut MetricsPage, (open, open_max): (usize, usiz
 
 fn write_peer_metrics(page: &mut MetricsPage, service: &Service) -> Result<(), Error> {
     let peers = service.peer_counters()?;
-    for (name, help, counters) in [
-        (
-            "quorlite_cluster_events_total",
-            "Counters from the cluster map of /debug/vars.",
-            peers.cluster,
-        ),
-        (
-            "quorlite_proxy_events_total",
-            "Counters from the proxy map of /debug/vars.",
-            service.counters().proxy.all(),
-        ),
-        (
-            "quorlite_mux_events_total",
-            "Counters from the mux map of /debug/vars.",
-            peers.mux,
-        ),
-    ] {
-        page.begin_family(name, MetricType::Counter, help);
-        for (event, count) in counters {
-            page.write_sample(name, &[("event", event)], count);
-        }
-    }
+    page.write_events("quorlite_cluster_events_total", "cluster", peers.cluster);
+    page.write_events("quorlite_proxy_events_total", "proxy", service.counters().proxy.all());
+    page.write_events("quorlite_mux_events_total", "mux", peers.mux);
     Ok(())
 }
 
@@ -518,6 +452,23 @@ impl MetricsPage {
     fn write_unlabeled(&mut self, name: &str, kind: MetricType, help: &str, value: impl Display) {
         self.begin_family(name, kind, help);
         self.write_sample(name, &[], value);
+    }
+
+    fn write_gauge(&mut self, name: &str, help: &str, value: impl Display) {
+        self.write_unlabeled(name, MetricType::Gauge, help, value);
+    }
+
+    fn write_counter(&mut self, name: &str, help: &str, value: impl Display) {
+        self.write_unlabeled(name, MetricType::Counter, help, value);
+    }
+
+    /// Writes the counters of one map of `/debug/vars` as a family with the label `event`.
+    fn write_events(&mut self, name: &str, map: &str, counters: Vec<(&'static str, u64)>) {
+        let help = format!("Counters from the {map} map of /debug/vars.");
+        self.begin_family(name, MetricType::Counter, &help);
+        for (event, count) in counters {
+            self.write_sample(name, &[("event", event)], count);
+        }
     }
 
     /// Writes one histogram of the current metric family, converting microseconds to seconds. `bounds_us` contains the
@@ -578,4 +529,12 @@ fn count_open_files() -> usize {
 pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Returns the size of the database file, or of the file whose name has an additional `suffix` such as `-wal`. Returns 0
+/// if the file does not exist.
+pub fn database_file_bytes(status: &NodeStatus, suffix: &str) -> u64 {
+    let mut path = status.database.clone().into_os_string();
+    path.push(suffix);
+    std::fs::metadata(path).map_or(0, |metadata| metadata.len())
 }

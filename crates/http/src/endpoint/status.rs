@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -18,7 +18,7 @@ use service::node::{
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
-use crate::endpoint::metrics::free_disk_bytes;
+use crate::endpoint::metrics::{database_file_bytes, free_disk_bytes};
 use crate::endpoint::{ApiRoute, GET, json_route};
 use crate::json::writer;
 use crate::request::ApiRequest;
@@ -340,8 +340,7 @@ const SIZE_PRAGMAS: [&str; 5] = [
 /// Describes the database file and SQLite's settings and sizes. Fails if the store is not open.
 fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error> {
     let path = &status.database;
-    let wal = with_suffix(path, "-wal");
-    let bytes = file_bytes(path);
+    let bytes = database_file_bytes(status, "");
     let results = query_pragmas(service);
     let first_value = |name: &str| {
         results
@@ -354,10 +353,12 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         .iter()
         .map(|name| ((*name).to_owned(), json!(first_value(name).parse::<i64>().unwrap_or(0))))
         .collect();
-    let reader: Map<String, Value> = CONNECTION_PRAGMAS
+    let mut pragmas: Map<String, Value> = CONNECTION_PRAGMAS
         .iter()
         .map(|name| ((*name).to_owned(), json!(first_value(name))))
         .collect();
+    // The store runs checkpoints itself, so automatic checkpoints are always disabled.
+    pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
     let options = results.get("compile_options").cloned().unwrap_or_default();
     Ok(json!({
         "version": sqlite_version(),
@@ -365,7 +366,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         "size": bytes,
         "db_size": bytes,
         "db_size_friendly": format_size(bytes),
-        "wal_size": file_bytes(&wal),
+        "wal_size": database_file_bytes(status, "-wal"),
         "last_modified": path.metadata().and_then(|metadata| metadata.modified()).map_or_else(
             |_| String::new(),
             writer::format_time,
@@ -375,7 +376,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         "mem_stats": sizes,
         "conn_pool_stats": {"ro": describe_pool(service.read_connection_counts()?), "rw": describe_pool((1, 1))},
         "transaction": {"ro": false, "rw": false},
-        "pragmas": {"ro": with_wal_autocheckpoint(&reader), "rw": with_wal_autocheckpoint(&reader)},
+        "pragmas": {"ro": pragmas, "rw": pragmas},
     }))
 }
 
@@ -393,20 +394,6 @@ fn describe_pool((open, open_max): (usize, usize)) -> Value {
         "max_idle_time_closed": 0,
         "max_lifetime_closed": 0,
     })
-}
-
-/// Returns a copy of `pragmas` with `wal_autocheckpoint` added. Its value is always 0, because Quorlite schedules WAL
-/// checkpoints itself.
-fn with_wal_autocheckpoint(pragmas: &Map<String, Value>) -> Value {
-    let mut pragmas = pragmas.clone();
-    pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
-    Value::Object(pragmas)
-}
-
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    PathBuf::from(name)
 }
 
 /// Queries [`CONNECTION_PRAGMAS`], [`SIZE_PRAGMAS`] and `compile_options`, and returns the first column of each result,
@@ -730,18 +717,13 @@ fn snapshot_store_section(dir: &Path, status: &NodeStatus) -> Value {
     let ids: Vec<String> = (index > 0).then(|| format!("{term}-{index}")).into_iter().collect();
     json!({
         "dir": dir.display().to_string(),
-        "dir_size": file_bytes(&status.database),
+        "dir_size": database_file_bytes(status, ""),
         "snapshots": ids,
     })
 }
 
 fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// Returns a file's size, or 0 if it does not exist.
-fn file_bytes(path: &Path) -> u64 {
-    path.metadata().map_or(0, |metadata| metadata.len())
 }
 
 /// Returns the total size of all files under `dir`. Unreadable files count as 0 bytes.
