@@ -29,7 +29,7 @@ pub mod supervisor;
 
 pub use crate::error::Error;
 pub use crate::node::Node;
-pub use crate::raft::messages::{MessageKind, reencode};
+pub use crate::raft::testing::{MessageKind, reencode};
 pub use sqlite::LocalExtension;
 pub use sqlite::disk::{reserve_free_space, try_claim_space};
 pub use sqlite::extensions::{BuiltIn, Library};

@@ -24,6 +24,7 @@ mod read_index;
 pub(crate) mod runtime;
 pub(crate) mod snapshot;
 pub(crate) mod state_machine;
+pub(crate) mod testing;
 
 use std::io;
 use std::sync::Arc;
@@ -637,9 +638,5 @@ fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeCon
 /// Returns the leader named in a `ForwardToLeader` error.
 pub(crate) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
     let (id, record) = (forward.leader_id?, forward.leader_node.as_ref()?);
-    Some(Peer {
-        id: NodeId(id),
-        name: record.name.clone(),
-        address: record.address.clone(),
-    })
+    Some(membership::peer(id, record))
 }
