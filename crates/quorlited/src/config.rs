@@ -191,18 +191,18 @@ impl Config {
                 bind: bind_address(parsed.text("raft-addr")),
                 tls: build_tls_options(parsed, "node"),
                 peer_verification: peer_verification_from_flags(parsed),
-                connect_timeout: duration::from_ns(parsed.duration_ns("cluster-connect-timeout")),
+                connect_timeout: parsed.duration("cluster-connect-timeout"),
                 join: parsed
                     .list("join")
                     .iter()
                     .map(|entry| entry.trim().to_owned())
                     .collect(),
                 join_attempts: clamp_to_u32(parsed.int("join-attempts")),
-                join_interval: duration::from_ns(parsed.duration_ns("join-interval")),
+                join_interval: parsed.duration("join-interval"),
                 secret_file: path_flag_value(parsed, "cluster-secret-file"),
                 join_as: parsed.text("join-as"),
                 bootstrap_expect: clamp_to_u32(parsed.int("bootstrap-expect")),
-                bootstrap_expect_timeout: duration::from_ns(parsed.duration_ns("bootstrap-expect-timeout")),
+                bootstrap_expect_timeout: parsed.duration("bootstrap-expect-timeout"),
                 discovery: build_discovery_options(parsed),
             },
             cdc: parsed.text("cdc-config"),
@@ -211,8 +211,8 @@ impl Config {
                 restore: path_flag_value(parsed, "auto-restore"),
             },
             shutdown: ShutdownConfig {
-                drain_timeout: duration::from_ns(parsed.duration_ns("drain-timeout")),
-                delay: duration::from_ns(parsed.duration_ns("stop-delay")),
+                drain_timeout: parsed.duration("drain-timeout"),
+                delay: parsed.duration("stop-delay"),
                 transfers_leadership: parsed.bool("raft-shutdown-stepdown"),
                 leaves_cluster: parsed.bool("raft-cluster-remove-shutdown"),
             },
@@ -288,18 +288,18 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
         queue: queue::QueueOptions {
             capacity: count_flag_value(parsed, "write-queue-capacity"),
             batch_size: count_flag_value(parsed, "write-queue-batch-size"),
-            timeout: duration::from_ns(parsed.duration_ns("write-queue-timeout")),
+            timeout: parsed.duration("write-queue-timeout"),
             transaction: parsed.bool("write-queue-tx"),
         },
         reads: read::ReadLimits {
             result_bytes_max: parsed.uint("http-max-result"),
             count_max: count_flag_value(parsed, "http-max-reads"),
             readers_max: usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0),
-            stall_timeout: duration::from_ns(parsed.duration_ns("http-stall-timeout")),
+            stall_timeout: parsed.duration("http-stall-timeout"),
             runner: Runner::Threads,
         },
-        transaction_idle_timeout: duration::from_ns(parsed.duration_ns("txn-idle-timeout")),
-        slow_query_threshold: duration::from_ns(parsed.duration_ns("slow-query-threshold")),
+        transaction_idle_timeout: parsed.duration("txn-idle-timeout"),
+        slow_query_threshold: parsed.duration("slow-query-threshold"),
     }
 }
 
@@ -339,29 +339,29 @@ fn build_store_config(
         config.snapshot_entries = entries;
     }
     config.reap_timeouts = ReapTimeouts {
-        voter: duration::from_ns(parsed.duration_ns("raft-reap-node-timeout")),
-        replica: duration::from_ns(parsed.duration_ns("raft-reap-read-only-node-timeout")),
+        voter: parsed.duration("raft-reap-node-timeout"),
+        replica: parsed.duration("raft-reap-read-only-node-timeout"),
     };
     config.voter = !parsed.bool("raft-non-voter");
     config.foreign_keys = parsed.bool("fk");
     config.extensions = extensions::parse_built_in_extensions(parsed)?;
     config.readers_max = usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0);
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");
-    config.apply_timeout = duration::from_ns(parsed.duration_ns("raft-apply-timeout"));
-    config.read_age_max = duration::from_ns(parsed.duration_ns("db-read-age-max"));
-    config.write_timeout = duration::from_ns(parsed.duration_ns("db-write-timeout"));
-    config.write_timeout_max = duration::from_ns(parsed.duration_ns("db-write-timeout-max"));
-    config.key_age_max = duration::from_ns(parsed.duration_ns("idempotency-age-max"));
+    config.apply_timeout = parsed.duration("raft-apply-timeout");
+    config.read_age_max = parsed.duration("db-read-age-max");
+    config.write_timeout = parsed.duration("db-write-timeout");
+    config.write_timeout_max = parsed.duration("db-write-timeout-max");
+    config.key_age_max = parsed.duration("idempotency-age-max");
     config.key_bytes_max = parsed.uint("idempotency-bytes-max");
-    config.changes_age_max = duration::from_ns(parsed.duration_ns("changes-age-max"));
+    config.changes_age_max = parsed.duration("changes-age-max");
     config.changes_bytes_max = parsed.uint("changes-bytes-max");
     config.disk_watermark = parsed.uint("disk-watermark");
-    config.verify_interval = duration::from_ns(parsed.duration_ns("content-hash-interval"));
+    config.verify_interval = parsed.duration("content-hash-interval");
     config.transactions.open_max = count_flag_value(parsed, "txn-max-open");
-    config.transactions.write_lock_idle_max = duration::from_ns(parsed.duration_ns("txn-lock-idle-timeout"));
-    config.transactions.write_lock_hold_max = duration::from_ns(parsed.duration_ns("txn-lock-timeout"));
-    config.vacuum_interval = duration::from_ns(parsed.duration_ns("auto-vacuum-int"));
-    config.analyze_interval = duration::from_ns(parsed.duration_ns("auto-optimize-int"));
+    config.transactions.write_lock_idle_max = parsed.duration("txn-lock-idle-timeout");
+    config.transactions.write_lock_hold_max = parsed.duration("txn-lock-timeout");
+    config.vacuum_interval = parsed.duration("auto-vacuum-int");
+    config.analyze_interval = parsed.duration("auto-optimize-int");
     config.compresses_databases = parsed.bool("compress-snap-transport");
     config.stops_when_removed = parsed.bool("raft-remove-shutdown");
     Ok(config)
@@ -716,6 +716,7 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
         "db-read-age-max",
         "idempotency-age-max",
         "http-stall-timeout",
+        "txn-idle-timeout",
     ] {
         reject_if(parsed.duration_ns(name) <= 0, format!("-{name} must be greater than 0"))?;
     }
@@ -734,10 +735,7 @@ fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
     ] {
         reject_if(parsed.duration_ns(name) < 0, format!("-{name} must not be negative"))?;
     }
-    reject_if(
-        parsed.duration_ns("txn-idle-timeout") <= 0,
-        "-txn-idle-timeout must be greater than 0",
-    )?;
+
     for name in ["http-max-reads", "txn-max-open"] {
         reject_if(parsed.int(name) < 1, format!("-{name} must be greater than 0"))?;
     }

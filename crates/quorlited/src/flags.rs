@@ -142,6 +142,11 @@ impl ParsedArgs {
         }
     }
 
+    /// Returns the value of a duration flag. A negative value becomes zero.
+    pub fn duration(&self, name: &str) -> std::time::Duration {
+        duration::from_ns(self.duration_ns(name))
+    }
+
     /// Splits the value of a comma-separated flag into its entries, without trimming them. An empty value has no
     /// entries.
     pub fn list(&self, name: &str) -> Vec<String> {
