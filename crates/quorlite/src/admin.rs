@@ -85,10 +85,7 @@ impl RollingRestart {
     fn transfer_leadership(&self, leader: &Member) -> anyhow::Result<()> {
         let url = format!("{}/leader?wait", leader.api_addr);
         let started = Instant::now();
-        let result = self
-            .client
-            .send(&OutgoingRequest::post(&url, None))
-            .and_then(|result| result.error_for_status().map(drop));
+        let result = self.client.fetch(&OutgoingRequest::post(&url, None)).map(drop);
         result.with_context(|| format!("{}: could not transfer leadership", leader.id))?;
         print_line(&format!(
             "{}: transferred leadership in {:.1?}",
@@ -139,8 +136,7 @@ impl RollingRestart {
         let url = format!("{}/status?key=node.start_time", member.api_addr);
         let response = self
             .client
-            .send(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))?
-            .error_for_status()?;
+            .fetch(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))?;
         response.text()
     }
 
@@ -260,19 +256,14 @@ const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragm
 pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<ExitCode> {
     let client = ApiClient::new(arguments.connection.resolve()?)?;
     let Some((name, on)) = arguments.change else {
-        let current = client
-            .send(&OutgoingRequest::get("quorlite/settings"))?
-            .error_for_status()?
-            .json()?;
+        let current = client.fetch(&OutgoingRequest::get("quorlite/settings"))?.json()?;
         for name in SETTING_NAMES {
             print_line(&format!("{name}={}", format_on_off(current[name] == true)))?;
         }
         return Ok(ExitCode::SUCCESS);
     };
     let upload = Upload::json(json!({ name: on }).to_string());
-    client
-        .send(&OutgoingRequest::post("quorlite/settings", upload))?
-        .error_for_status()?;
+    client.fetch(&OutgoingRequest::post("quorlite/settings", upload))?;
     if name != "foreign_keys" {
         print_line(&format!("{name}={} is now in effect", format_on_off(on)))?;
         return Ok(ExitCode::SUCCESS);
@@ -305,11 +296,10 @@ fn parse_setting(assignment: &str) -> Result<(&'static str, bool), &'static str>
 /// SQLite does not check existing rows when foreign key enforcement is enabled. It checks only later writes.
 fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
     let response = client
-        .send(&OutgoingRequest::post(
+        .fetch(&OutgoingRequest::post(
             "db/query",
             Upload::json(FOREIGN_KEY_CHECK_QUERY),
         ))?
-        .error_for_status()?
         .json()?;
     let rows = response["results"][0]["values"].as_array().cloned().unwrap_or_default();
     for row in rows {

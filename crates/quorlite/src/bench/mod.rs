@@ -307,8 +307,7 @@ impl RqbenchArguments {
     /// Posts `body` to `path`. Fails if the request or any of its statements reports an error.
     fn send(client: &ApiClient, path: &str, body: &str) -> Result<(), ClientError> {
         let response = client
-            .send(&OutgoingRequest::post(path, Upload::json(body.to_owned())))?
-            .error_for_status()?
+            .fetch(&OutgoingRequest::post(path, Upload::json(body.to_owned())))?
             .json()?;
         let results = response["results"].as_array().map(Vec::as_slice).unwrap_or_default();
         let errors = results

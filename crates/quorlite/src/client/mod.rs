@@ -87,10 +87,7 @@ impl ApiClient {
 
     /// Fetches the members of the cluster, and adds them to the nodes that are used for failover.
     pub fn fetch_members(&self) -> Result<Vec<Member>, ClientError> {
-        let body = self
-            .send(&OutgoingRequest::get(MEMBERS_PATH))?
-            .error_for_status()?
-            .text()?;
+        let body = self.fetch(&OutgoingRequest::get(MEMBERS_PATH))?.text()?;
         let members = parse_members(body.as_bytes()).map_err(ClientError::Json)?;
         self.nodes.set_members(&members);
         Ok(members)
@@ -140,6 +137,11 @@ impl ApiClient {
             }
         }
         Err(ClientError::NoHostAvailable)
+    }
+
+    /// Like [`Self::send`], but fails unless the response has status 200.
+    pub fn fetch(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
+        self.send(request)?.error_for_status()
     }
 
     /// Sleeps for `duration`. If [`ApiClient::catch_interrupts`] has been called, Ctrl-C ends the sleep with

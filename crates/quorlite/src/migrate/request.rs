@@ -220,7 +220,7 @@ fn fetch_results(client: &ApiClient, request: &OutgoingRequest<'_>) -> anyhow::R
         results: Vec<StatementResult>,
         error: Option<String>,
     }
-    let text = client.send(request)?.error_for_status()?.text()?;
+    let text = client.fetch(request)?.text()?;
     match serde_json::from_str(&text).map_err(ClientError::Json)? {
         Response { error: Some(error), .. } => bail!(error),
         response => Ok(response.results),

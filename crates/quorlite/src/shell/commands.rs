@@ -201,11 +201,7 @@ fn show_expvar(session: &mut Session, argument: &str) -> Result<(), ClientError>
 /// Fetches JSON from the API endpoint `path`, and prints it as `key: value` lines. If `key` is not empty, prints only
 /// that top-level member.
 fn fetch_and_print_json(session: &mut Session, path: &str, key: &str) -> Result<(), ClientError> {
-    let tree = session
-        .client
-        .send(&OutgoingRequest::get(path))?
-        .error_for_status()?
-        .json()?;
+    let tree = session.client.fetch(&OutgoingRequest::get(path))?.json()?;
     let shown = match tree.get(key) {
         Some(member) => json!({ key: member }),
         None if key.is_empty() => tree,
@@ -279,20 +275,12 @@ fn show_nodes(session: &mut Session, argument: &str) -> Result<(), ClientError> 
         members.retain(|member| argument == "all" || member.voter || member.catching_up);
         return doctor::fetch_and_print_node_table(session, members);
     }
-    let nodes = session
-        .client
-        .send(&OutgoingRequest::get(path))?
-        .error_for_status()?
-        .json()?;
+    let nodes = session.client.fetch(&OutgoingRequest::get(path))?.json()?;
     write_output(session, &format_key_value_lines(&nodes))
 }
 
 fn show_leader(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    let nodes = session
-        .client
-        .send(&OutgoingRequest::get("nodes"))?
-        .error_for_status()?
-        .json()?;
+    let nodes = session.client.fetch(&OutgoingRequest::get("nodes"))?.json()?;
     let mut entries = nodes.as_object().into_iter().flatten();
     let leader = entries.find(|(_, node)| node["leader"] == true);
     let (id, node) = leader.ok_or_else(|| ClientError::Usage("no leader found".to_owned()))?;
@@ -311,8 +299,7 @@ fn show_readiness(session: &mut Session, _argument: &str) -> Result<(), ClientEr
 fn show_extensions(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     let found = session
         .client
-        .send(&OutgoingRequest::get("status?key=extensions"))?
-        .error_for_status()?
+        .fetch(&OutgoingRequest::get("status?key=extensions"))?
         .json()?;
     let names = found["names"]
         .as_array()
@@ -339,11 +326,7 @@ fn take_snapshot(session: &mut Session, argument: &str) -> Result<(), ClientErro
 }
 
 fn reap_snapshots(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
-    let reaped = session
-        .client
-        .send(&OutgoingRequest::post("reap", None))?
-        .error_for_status()?
-        .json()?;
+    let reaped = session.client.fetch(&OutgoingRequest::post("reap", None))?.json()?;
     let (snapshots, files) = (&reaped["snapshots_reaped"], &reaped["wals_checkpointed"]);
     session.print(&format!("snapshots reaped: {snapshots}, WALs checkpointed: {files}"))
 }
@@ -352,8 +335,7 @@ fn transfer_leadership(session: &mut Session, argument: &str) -> Result<(), Clie
     let upload = (!argument.is_empty()).then(|| Upload::json(json!({ "id": argument }).to_string()));
     session
         .client
-        .send(&OutgoingRequest::post("leader?wait=true", upload))?
-        .error_for_status()?;
+        .fetch(&OutgoingRequest::post("leader?wait=true", upload))?;
     print_confirmation(session, "Leadership transferred.")
 }
 
@@ -372,7 +354,7 @@ fn remove_node(session: &mut Session, argument: &str) -> Result<(), ClientError>
         method: Method::DELETE,
         ..OutgoingRequest::post("remove", Upload::json(json!({ "id": id }).to_string()))
     };
-    let body = session.client.send(&request)?.error_for_status()?.text()?;
+    let body = session.client.fetch(&request)?.text()?;
     if !body.trim().is_empty() {
         // A successful response has a body only if the node was not a member of the cluster. Print that message instead
         // of the confirmation.
@@ -574,7 +556,7 @@ fn wait_for_result_change(session: &Session, query: &str, shown: Option<&Value>)
     loop {
         let request =
             OutgoingRequest::post(&path, Upload::json(json!([query]).to_string())).with_timeout(RequestTimeout::None);
-        let mut lines = BufReader::new(session.client.send(&request)?.error_for_status()?).lines();
+        let mut lines = BufReader::new(session.client.fetch(&request)?).lines();
         let mut next = || loop {
             let line = lines.next().unwrap_or_else(|| Err(ErrorKind::UnexpectedEof.into()))?;
             if !line.is_empty() {

@@ -152,7 +152,7 @@ fn fetch_statuses(client: &ApiClient, members: Vec<Member>) -> Result<Vec<NodeSt
 
 fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientError> {
     let url = format!("{}/status?key=store", node.url);
-    let store = client.send(&OutgoingRequest::get(&url))?.error_for_status()?.json()?;
+    let store = client.fetch(&OutgoingRequest::get(&url))?.json()?;
     node.applied_index = store["raft"]["applied_index"].as_u64().unwrap_or(0);
     node.data_dir_bytes = store["dir_size"].as_u64().unwrap_or(0);
     let disk = &store["disk"];

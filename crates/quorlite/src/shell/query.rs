@@ -25,7 +25,7 @@ pub fn query_rows(
         .with_timeout(timeout)
         .in_transaction(transaction);
     let mut rows = RowCollector::default();
-    results::parse_response(client.send(&request)?.error_for_status()?, &mut rows)?;
+    results::parse_response(client.fetch(&request)?, &mut rows)?;
     match rows.error {
         Some(error) => Err(ClientError::Request(error)),
         None => Ok(rows.rows),

@@ -114,7 +114,7 @@ pub fn send_load_request(
     session: &Session,
     request: &OutgoingRequest<'_>,
 ) -> Result<Result<Value, String>, ClientError> {
-    let response = session.client.send(request)?.error_for_status()?.json()?;
+    let response = session.client.fetch(request)?.json()?;
     session.schema.invalidate();
     if let Some(error) = response["error"].as_str() {
         return Err(ClientError::Request(error.to_owned()));
@@ -379,14 +379,7 @@ fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -
         .map(|(_, end)| &statement[..*end]);
     let prefixes: Vec<&str> = prefixes.collect();
     let request = OutgoingRequest::post("db/sql", make_json_body(&prefixes)).with_timeout(RequestTimeout::Short);
-    let response = session
-        .client
-        .send(&request)
-        .ok()?
-        .error_for_status()
-        .ok()?
-        .json()
-        .ok()?;
+    let response = session.client.fetch(&request).ok()?.json().ok()?;
     let fails = |result: &Value| {
         result["error"]
             .as_str()

@@ -41,8 +41,7 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
 fn download_to_file(session: &Session, path: &str, file: &str) -> Result<(), ClientError> {
     let response = session
         .client
-        .send(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?
-        .error_for_status()?;
+        .fetch(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?;
     let counter = ProgressCounter::new(response.content_length(), ProgressUnit::Bytes);
     let _progress = ProgressBar::show(&counter);
     write_atomically(Path::new(file), |temp_path| {
@@ -76,8 +75,7 @@ pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), Cli
     // on the connection that runs the dump. Append a PRAGMA that restores the server's configured setting.
     let status = session
         .client
-        .send(&OutgoingRequest::get("status?key=store"))?
-        .error_for_status()?
+        .fetch(&OutgoingRequest::get("status?key=store"))?
         .json()?;
     let has_foreign_keys = status["db_conf"]["fk_constraints"] == true;
     let (content_type, suffix) = match (is_sqlite, has_foreign_keys) {
@@ -117,10 +115,7 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
             path.display()
         )));
     }
-    session
-        .client
-        .send(&OutgoingRequest::get("status"))?
-        .error_for_status()?;
+    session.client.fetch(&OutgoingRequest::get("status"))?;
     let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
     let progress = ProgressBar::show(&counter);
     let upload = Upload::file(path, "application/octet-stream", "", &counter);
@@ -172,7 +167,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let request = OutgoingRequest::post(&url, make_json_body(&[&query]))
         .with_timeout(RequestTimeout::None)
         .in_transaction(session.transaction.token());
-    let response = session.client.send(&request)?.error_for_status()?;
+    let response = session.client.fetch(&request)?;
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
     let progress = ProgressBar::show(&counter);
     let rows = write_atomically(Path::new(path), |temp_path| {

@@ -249,7 +249,7 @@ fn run_atomically(session: &Session, statements: &[&str]) -> Result<(), ClientEr
 fn execute_transaction(session: &Session, upload: Upload) -> Result<Option<(usize, String)>, ClientError> {
     let request = OutgoingRequest::post("db/execute?transaction", upload).with_timeout(RequestTimeout::None);
     let mut first = FirstErrorSink::default();
-    results::parse_response(session.client.send(&request)?.error_for_status()?, &mut first)?;
+    results::parse_response(session.client.fetch(&request)?, &mut first)?;
     Ok(first.error)
 }
 
