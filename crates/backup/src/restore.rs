@@ -207,13 +207,7 @@ impl Restore {
 
     /// Initializes the cluster's database, unless it has been written to in the meantime.
     async fn initialize_database(&self, node: &Node, service: &Service) -> Result<(), AttemptError> {
-        let barrier = ReadRequest {
-            level: ReadLevel::Strong,
-            freshness: None,
-            freshness_strict: false,
-            min_index: 0,
-            timeout: LOG_ENTRY_TIMEOUT,
-        };
+        let barrier = ReadRequest::new(ReadLevel::Strong, LOG_ENTRY_TIMEOUT);
         // Wait until this node has applied all committed entries, because a previous leader may already have restored
         // the backup.
         node.confirm_read(barrier).await?;

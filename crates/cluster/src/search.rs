@@ -331,10 +331,7 @@ pub async fn watch_leader(service: &Service) -> Infallible {
 /// an election is in progress.
 async fn diagnose_no_leader(service: &Service) -> Option<String> {
     let status = service.status().ok()?;
-    let voters = status
-        .members
-        .into_iter()
-        .filter(|member| member.voter && !member.catching_up);
+    let voters = status.members.into_iter().filter(|member| member.is_active_voter());
     let responses = join_all(voters.map(|voter| describe_voter(service, voter))).await;
     let others = responses
         .iter()

@@ -78,13 +78,7 @@ impl Service {
         if let Some(after) = after.filter(|after| !is_known(after)) {
             // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
             // with the leader and check again.
-            let linearizable_read = ReadRequest {
-                level: ReadLevel::Linearizable,
-                freshness: None,
-                freshness_strict: false,
-                min_index: 0,
-                timeout: caller.timeout,
-            };
+            let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
             node.confirm_read(linearizable_read).await.map_err(|error| {
                 Error::new(
                     FailureKind::Busy,

@@ -41,7 +41,6 @@ use command::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
 use store::member::{ClusterMember, Peer};
 use store::metrics::StoreMetrics;
-use store::node::IndexedContentHash;
 use store::node::status::NodeStatus;
 use store::supervisor::stop_on_panic;
 use tokio::sync::mpsc;
@@ -79,7 +78,6 @@ pub mod node {
     pub use store::member::Role;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
-    pub use store::node::IndexedContentHash;
     pub use store::node::status::{KnownKeys, NodeStatus};
     pub use store::node::write_queue::ActiveWrite;
     pub use store::supervisor::{PanicCounts, panic_counts};
@@ -321,7 +319,7 @@ impl Service {
 
     /// Computes the content hash of the local database, along with the applied index that it reflects. This reads the
     /// whole database.
-    pub async fn compute_content_hash(&self) -> Result<IndexedContentHash, Error> {
+    pub async fn compute_content_hash(&self) -> Result<sqlite::SnapshotHash, Error> {
         Ok(self.backend()?.node.content_hash().await?)
     }
 

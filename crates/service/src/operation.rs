@@ -66,7 +66,7 @@ pub enum Operation {
     Backup(BackupRequest),
     /// Stores one chunk of the data uploaded to `/db/load`.
     #[prost(message, tag = "10")]
-    LoadChunk(LoadChunkRequest),
+    LoadChunk(LoadChunk),
     /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "11")]
     Load(FinishLoadRequest),
@@ -225,20 +225,6 @@ pub enum BackupFormat {
     Sql = 3,
 }
 
-/// One chunk of the data uploaded to `/db/load`. Sending the same chunk again has no effect.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct LoadChunkRequest {
-    /// The ID of the load that this chunk belongs to.
-    #[prost(fixed64, tag = "1")]
-    pub load_id: u64,
-    /// Byte offset of the chunk within the load.
-    #[prost(uint64, tag = "2")]
-    pub offset: u64,
-    /// The chunk's data.
-    #[prost(bytes = "bytes", tag = "3")]
-    pub bytes: Bytes,
-}
-
 /// A request to import the stored chunks of a load, or to discard them.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct FinishLoadRequest {
@@ -331,7 +317,7 @@ impl Operation {
                     transfer::start_local_backup(node, backup).await?.body,
                 ));
             }
-            Self::LoadChunk(chunk) => node.append_chunk(chunk.into(), timeout).await?,
+            Self::LoadChunk(chunk) => node.append_chunk(chunk.clone(), timeout).await?,
             Self::Load(load) => node.finish_load(load.into(), timeout).await?,
             Self::Resolve(abort) => node.resolve_key(abort.clone(), timeout).await?,
             Self::Verify(_) => node.verify(timeout).await?,
@@ -512,16 +498,6 @@ impl Operation {
             Retryability::Safe
         } else {
             Retryability::Unsafe
-        }
-    }
-}
-
-impl From<&LoadChunkRequest> for LoadChunk {
-    fn from(chunk: &LoadChunkRequest) -> Self {
-        Self {
-            load_id: chunk.load_id,
-            offset: chunk.offset,
-            bytes: chunk.bytes.clone(),
         }
     }
 }

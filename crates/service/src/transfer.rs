@@ -36,7 +36,7 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
 use crate::error::{Error, FailureKind};
-use crate::operation::{self, BackupFormat, BackupRequest, LoadChunkRequest, Operation};
+use crate::operation::{self, BackupFormat, BackupRequest, Operation};
 use crate::read::thread::{BodyReceiver, CancelOnDrop};
 use crate::read::{BodyChunk, CHUNKS_MAX, ResponseBody, TruncatedBody};
 use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
@@ -146,13 +146,7 @@ async fn try_backup_on_follower(
 ) -> Option<Result<(ResponseBody, u64), Error>> {
     // Leave half of the timeout for falling back to the leader.
     let catch_up_timeout = CATCH_UP_TIMEOUT.min(timeout / 2);
-    let read = ReadRequest {
-        level: ReadLevel::Linearizable,
-        freshness: None,
-        freshness_strict: false,
-        min_index: 0,
-        timeout: catch_up_timeout,
-    };
+    let read = ReadRequest::new(ReadLevel::Linearizable, catch_up_timeout);
     // `confirm_read` may wait several times, and applies its timeout to each wait separately. Limit the total time as
     // well.
     let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_read(read)).await;
@@ -542,7 +536,7 @@ impl LoadUpload {
         let offset = self.bytes;
         self.bytes += chunk.len() as u64;
         loop {
-            let operation = Operation::LoadChunk(LoadChunkRequest {
+            let operation = Operation::LoadChunk(entry::LoadChunk {
                 load_id: self.load_id,
                 offset,
                 bytes: chunk.clone(),

@@ -145,13 +145,8 @@ pub struct HostMachine {
 
 /// Opens the log directory inside the data directory `dir` on the real file system, creating it if necessary.
 pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn log::LogDisk>, Error> {
-    match log::FsDisk::new(dir.join(LOG_DIR)) {
-        Ok(disk) => Ok(Arc::new(disk)),
-        Err(source) => Err(Error::Io {
-            what: format!("could not create data directory {}", dir.display()),
-            source,
-        }),
-    }
+    let failed = Error::io(format!("could not create data directory {}", dir.display()));
+    Ok(Arc::new(log::FsDisk::new(dir.join(LOG_DIR)).map_err(failed)?))
 }
 
 /// The low-priority runtime for database transfers, started on first use.

@@ -158,6 +158,14 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns a function that wraps an I/O error with the context `what`, e.g. "could not read the membership".
+    pub(crate) fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io {
+            what: what.into(),
+            source,
+        }
+    }
+
     /// Returns whether the leader discarded the write instead of proposing it, because of the write itself.
     pub fn is_discarded_write(&self) -> bool {
         matches!(

@@ -195,17 +195,9 @@ impl ReplicaHealth {
             quarantines: self.quarantine.history(),
             is_suspect: self.is_suspect.load(Ordering::Relaxed),
             source: self.state.lock().origin.as_ref().map(|origin| origin.source),
-            clock_offset_us: None,
-            extensions: None,
             sqlite_version: self.sqlite_version.clone(),
-            applied: 0,
-            blocked_index: None,
-            delivered: 0,
-            wants_changes: false,
             entry_memory_max: i64::MAX,
-            apply_time_max_ms: 0,
-            opened_at_index: 0,
-            request_crashes: Vec::new(),
+            ..HealthReport::default()
         }
     }
 

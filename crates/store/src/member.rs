@@ -48,6 +48,13 @@ pub struct ClusterMember {
     pub catching_up: bool,
 }
 
+impl ClusterMember {
+    /// Returns whether the member counts toward the quorum. A voter that is still catching up does not.
+    pub fn is_active_voter(&self) -> bool {
+        self.voter && !self.catching_up
+    }
+}
+
 /// A member of the new cluster that an operator specifies to recover from quorum loss.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryMember {

@@ -19,8 +19,7 @@ use net::{Channel, frame};
 use prost::Message;
 use quorlited::flags::ALL_FLAGS;
 use service::operation::{
-    self, BackupRequest, ForwardedRequest, LoadChunkRequest, Operation, ReadConsistency, RemoveNodeRequest, SqlRequest,
-    StepDownRequest,
+    self, BackupRequest, ForwardedRequest, Operation, ReadConsistency, RemoveNodeRequest, SqlRequest, StepDownRequest,
 };
 use service::route::{NodeDescription, PeerRecord};
 
@@ -459,7 +458,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
             tables: vec!["pet".to_owned()],
             compress: true,
         }),
-        Operation::LoadChunk(LoadChunkRequest {
+        Operation::LoadChunk(LoadChunk {
             load_id: 5,
             offset: 0,
             bytes: "piece".into(),

@@ -11,7 +11,6 @@ use futures_util::StreamExt;
 use service::operation::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{ResponseBody, Service};
-use store::node::IndexedContentHash;
 
 use super::Restore;
 use crate::Error;
@@ -44,7 +43,7 @@ async fn make_backup() -> (Vec<u8>, u64) {
 }
 
 async fn content_hash(node: &SingleNode) -> u64 {
-    let IndexedContentHash { hash, .. } = node.node.content_hash().await.unwrap();
+    let hash = node.node.content_hash().await.unwrap().hash;
     hash
 }
 

@@ -132,7 +132,7 @@ impl NodeReport {
         json.key("addr").string(&self.member.peer.address);
         json.key("version")
             .string(reported.map_or("", |reported| &reported.version));
-        json.key("voter").boolean(self.member.voter && !self.member.catching_up);
+        json.key("voter").boolean(self.member.is_active_voter());
         json.key("reachable").boolean(reported.is_some());
         json.key("leader")
             .boolean(reported.is_some_and(|reported| reported.is_leader));

@@ -583,16 +583,11 @@ fn disk_section(config: &Config) -> Value {
     })
 }
 
-/// Checks whether a member currently votes. A node that joins as a voter does not vote until it has caught up.
-fn is_voter(member: &ClusterMember) -> bool {
-    member.voter && !member.catching_up
-}
-
 fn describe_member(member: &ClusterMember) -> Value {
     let mut node = json!({
         "id": member.peer.name,
         "addr": member.peer.address,
-        "suffrage": if is_voter(member) { "voter" } else { "nonvoter" },
+        "suffrage": if member.is_active_voter() { "voter" } else { "nonvoter" },
     });
     if member.catching_up {
         node["catching_up"] = json!(true);
@@ -602,7 +597,7 @@ fn describe_member(member: &ClusterMember) -> Value {
 
 fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
     let config = &state.options.store;
-    let voters = status.members.iter().filter(|member| is_voter(member));
+    let voters = status.members.iter().filter(|member| member.is_active_voter());
     let is_other = |member: &&ClusterMember| member.peer.id != status.peer.id;
     json!({
         "state": match status.role {
@@ -700,7 +695,7 @@ fn format_membership(status: &NodeStatus) -> String {
         .members
         .iter()
         .map(|member| {
-            let suffrage = if is_voter(member) { "Voter" } else { "Nonvoter" };
+            let suffrage = if member.is_active_voter() { "Voter" } else { "Nonvoter" };
             format!(
                 "{{Suffrage:{suffrage} ID:{} Address:{}}}",
                 member.peer.name, member.peer.address

@@ -581,13 +581,7 @@ impl Service {
         // leader itself, so ignore the return value, which reports whether it is.
         self.wait_and_check_leadership(caller).await?;
         let node = self.backend()?.node.clone();
-        let linearizable = ReadRequest {
-            level: ReadLevel::Linearizable,
-            freshness: None,
-            freshness_strict: false,
-            min_index: 0,
-            timeout: caller.timeout,
-        };
+        let linearizable = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
         node.confirm_read(linearizable).await?;
         let sql = sql.to_owned();
         let described = tokio::task::spawn_blocking(move || {

@@ -495,10 +495,7 @@ impl ArchiveReplay {
         let building = databases.begin_generation()?;
         let path = building.database();
         let written = File::create(&path).and_then(|mut file| io::copy(base_backup, &mut file));
-        written.map_err(|source| Error::Io {
-            what: format!("could not write {}", path.display()),
-            source,
-        })?;
+        written.map_err(Error::io(format!("could not write {}", path.display())))?;
         databases.switch(building)?;
         let applied = Applier::open(&databases.path(), databases.options())?.applied();
         drop(databases);

@@ -210,7 +210,7 @@ impl HealthMonitor {
         if own_report.quarantine.is_none() {
             state_hashes.insert(inner.peer.id, own_report.state_hashes);
         }
-        let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+        let voters = members.iter().filter(|member| member.is_active_voter());
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
         let result = compare_hashes(&QuorumView::new(voters, &copies), &state_hashes);
         self.report_quarantines(inner, members, reports);
@@ -329,7 +329,7 @@ impl HealthMonitor {
 
 /// Passes on what the peers' reports imply for the writes that this node may propose.
 fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
-    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    let voters = members.iter().filter(|member| member.is_active_voter());
     let own_limit = inner.config.limits.entry_memory_max;
     let memory_limit = |member: &ClusterMember| {
         reports
@@ -357,7 +357,7 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
     let Some((index, since)) = applying.filter(|_| progress.apply_wait.reason().is_none()) else {
         return;
     };
-    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    let voters = members.iter().filter(|member| member.is_active_voter());
     // A voter that has restarted or resynced since the entry does not know how long the entry took.
     let slowest_peer = voters
         .filter_map(|member| reports.get(&member.peer.id))

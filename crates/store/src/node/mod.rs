@@ -360,17 +360,11 @@ impl Node {
     ///
     /// Returns [`Error::Quarantined`] on a quarantined node, which may have replaced a corrupt database with an empty
     /// one.
-    pub fn content_hash(&self) -> BoxFuture<'_, Result<IndexedContentHash, Error>> {
+    pub fn content_hash(&self) -> BoxFuture<'_, Result<sqlite::SnapshotHash, Error>> {
         Box::pin(async move {
             self.check_quarantine()?;
             let readers = self.readers();
-            let hashed =
-                run_low_priority(self.inner.environment.runner, move || sqlite::content_hash(&readers)).await?;
-            let hashed = hashed?;
-            Ok(IndexedContentHash {
-                index: hashed.index,
-                hash: hashed.hash,
-            })
+            Ok(run_low_priority(self.inner.environment.runner, move || sqlite::content_hash(&readers)).await??)
         })
     }
 
@@ -409,20 +403,24 @@ pub struct ReadRequest {
     pub timeout: Duration,
 }
 
+impl ReadRequest {
+    /// Creates a request that has no freshness limit and no minimum index.
+    pub fn new(level: ReadLevel, timeout: Duration) -> Self {
+        Self {
+            level,
+            freshness: None,
+            freshness_strict: false,
+            min_index: 0,
+            timeout,
+        }
+    }
+}
+
 /// Proof that a local read may start. The read must open its snapshot after receiving this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadConfirmation {
     /// For a strong read, the index of its empty log entry. Otherwise 0.
     pub index: u64,
-}
-
-/// A content hash and the log index at which it was computed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IndexedContentHash {
-    /// The applied index of the hashed snapshot.
-    pub index: u64,
-    /// XXH3 hash of the content; see docs/internals/formats.md#content-hash.
-    pub hash: u64,
 }
 
 /// Membership and leadership.
@@ -598,7 +596,7 @@ impl Node {
         let members = self.members();
         let mut others = members
             .iter()
-            .filter(|member| member.voter && !member.catching_up && member.peer.id != self.inner.peer.id);
+            .filter(|member| member.is_active_voter() && member.peer.id != self.inner.peer.id);
         if others.all(|member| health.is_in_quarantine(member.peer.id)) {
             let message = "could not resync this node: no other voter has a usable database";
             return Err(Error::Membership(message.to_owned()));

@@ -9,7 +9,6 @@
 //!
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
@@ -143,11 +142,6 @@ fn open_identity(config: &Config, environment: &Environment) -> Result<NodeIdent
     identity::read_or_generate(&config.dir, &config.address, environment.random.as_ref())
 }
 
-fn vote_read_error(source: io::Error) -> Error {
-    let what = "could not read the persisted vote".to_owned();
-    Error::Io { what, source }
-}
-
 /// The flush thread, or `None` in the simulator.
 pub(crate) type FlushThread = Option<JoinHandle<()>>;
 
@@ -173,7 +167,7 @@ fn open_log(
                         progress.stop(format!("log failure: {}", error_chain(&error)));
                     }
                 })
-                .map_err(spawn_error("the flush thread"))?;
+                .map_err(Error::io("could not start the flush thread"))?;
             Ok((log, Some(flush_thread)))
         }
         Runner::Inline => {
@@ -260,10 +254,7 @@ fn resume_loads(
         return Ok(());
     };
     let has_other_voters = recovery::has_other_voters(database_recovery.id, applier.applied().membership.as_deref());
-    if has_other_voters.map_err(|source| Error::Io {
-        what: "could not read the membership".to_owned(),
-        source,
-    })? {
+    if has_other_voters.map_err(Error::io("could not read the membership"))? {
         let generation = databases.current().number();
         database_recovery.health.quarantine.enter(generation, reason);
     }
@@ -305,10 +296,8 @@ async fn claim_identity(
     applied: &LastApplied,
     (config, environment): (&Config, &Environment),
 ) -> Result<NodeIdentity, Error> {
-    let membership = log_storage::last_membership(log, applied).map_err(|source| Error::Io {
-        what: "could not read the latest membership".to_owned(),
-        source,
-    })?;
+    let membership =
+        log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
     let ids = [Some(identity.id), identity.former.as_ref().map(|former| former.id)];
     let is_own = |membership: &&Membership| ids.iter().flatten().any(|id| membership.get_node(id).is_some());
     let own = membership.as_ref().filter(is_own);
@@ -336,7 +325,7 @@ fn start_executor(
         .metrics
         .started_with_existing_database
         .store(has_data.into(), Ordering::Relaxed);
-    Executor::start(applier, environment.runner).map_err(spawn_error("the apply thread"))
+    Executor::start(applier, environment.runner).map_err(Error::io("could not start the apply thread"))
 }
 
 /// If a cluster recovery is configured, replaces the membership and returns this node's identity in the new cluster.
@@ -406,13 +395,13 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         runner: environment.runner,
         progress: progress.clone(),
     };
-    let log_check = LogConsistencyCheck::new(log.clone()).map_err(vote_read_error)?;
+    let log_check = LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
     let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), progress.metrics.clone());
     let mut state_machine = build_state_machine(&parts, storage.clone());
-    state_machine.replay_committed().await.map_err(|source| Error::Io {
-        what: "could not apply the committed entries".to_owned(),
-        source,
-    })?;
+    state_machine
+        .replay_committed()
+        .await
+        .map_err(Error::io("could not apply the committed entries"))?;
     let raft = Raft::new(id.0, Arc::new(raft_config), network, storage, state_machine)
         .await
         .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
@@ -472,11 +461,4 @@ async fn start_background_tasks(inner: &Arc<Inner>) {
     }));
     tokio::spawn(stop_on_panic("write-queue", proposer::run(Arc::downgrade(inner))));
     extensions::enable_if_single_node(inner).await;
-}
-
-fn spawn_error(thread_name: &str) -> impl FnOnce(io::Error) -> Error {
-    move |source| Error::Io {
-        what: format!("could not start {thread_name}"),
-        source,
-    }
 }

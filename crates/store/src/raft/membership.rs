@@ -371,7 +371,7 @@ impl RaftNode {
     pub(crate) fn other_voters(&self) -> Vec<Peer> {
         self.with_metrics(|metrics| {
             let members = members(metrics.membership_config.membership()).into_iter();
-            let others = members.filter(|member| member.voter && !member.catching_up && member.peer.id != self.id());
+            let others = members.filter(|member| member.is_active_voter() && member.peer.id != self.id());
             others.map(|member| member.peer).collect()
         })
     }

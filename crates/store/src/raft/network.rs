@@ -35,6 +35,7 @@ use crate::error::error_chain;
 use crate::member::{NodeId, Peer};
 use crate::raft::control::ControlClient;
 use crate::raft::log_check::AckedIndexes;
+use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, StreamHeader,
 };
@@ -66,11 +67,7 @@ pub(crate) struct RaftPeerClient {
 
 impl NetworkFactory {
     fn create_client(&self, target: u64, record: &MemberRecord, channel: Channel) -> RaftPeerClient {
-        let peer = Peer {
-            id: NodeId(target),
-            name: record.name.clone(),
-            address: record.address.clone(),
-        };
+        let peer = membership::peer(target, record);
         RaftPeerClient {
             control: ControlClient::new(self.dialer.clone(), peer.clone()),
             dialer: self.dialer.clone(),

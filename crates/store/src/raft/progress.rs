@@ -69,9 +69,8 @@ pub(crate) struct NodeProgress {
 
 impl NodeProgress {
     pub(crate) fn new(health: ReplicaHealth, clock: Arc<dyn Clock>, crash_guard: Arc<CrashGuard>) -> Self {
-        let applied = 0;
         Self {
-            applied: watch::Sender::new(applied),
+            applied: watch::Sender::new(0),
             stopped: watch::Sender::new(None),
             snapshots_taken: AtomicU64::new(0),
             snapshots_installed: AtomicU64::new(0),
@@ -79,7 +78,7 @@ impl NodeProgress {
             purge_through: AtomicU64::new(0),
             retain_from: AtomicU64::new(0),
             transfers: Mutex::new((0, None)),
-            received_index: AtomicU64::new(applied),
+            received_index: AtomicU64::new(0),
             crash_guard,
             metrics: Arc::default(),
             health: Arc::new(health),

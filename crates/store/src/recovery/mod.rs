@@ -80,14 +80,13 @@ pub(crate) async fn reconcile(
         applied = at.index,
         last, "Raft log does not contain the database's last applied entry; restarting the log after that entry"
     );
-    executor.make_durable_through(at).await.map_err(io_context(format!(
+    executor.make_durable_through(at).await.map_err(Error::io(format!(
         "could not make the database durable through entry {}",
         at.index
     )))?;
-    log_storage::purge(log, at).await.map_err(io_context(format!(
-        "could not purge the log through entry {}",
-        at.index
-    )))
+    log_storage::purge(log, at)
+        .await
+        .map_err(Error::io(format!("could not purge the log through entry {}", at.index)))
 }
 
 /// The parts of a stopped node's log and database that must be consistent with each other.
@@ -161,11 +160,11 @@ async fn ensure_vote_is_current(
     at: Position,
     applied: &LastApplied,
 ) -> Result<(), Error> {
-    let vote_term = log_storage::voted_term(&log.status()).map_err(io_context("could not read the vote"))?;
+    let vote_term = log_storage::voted_term(&log.status()).map_err(Error::io("could not read the vote"))?;
     if vote_term >= at.term {
         return Ok(());
     }
-    if has_other_voters(id, applied.membership.as_deref()).map_err(io_context("could not read the membership"))? {
+    if has_other_voters(id, applied.membership.as_deref()).map_err(Error::io("could not read the membership"))? {
         return Err(invalid_data_dir(dir, describe_stale_vote(vote_term, at)));
     }
     warn!(
@@ -175,7 +174,7 @@ async fn ensure_vote_is_current(
     );
     log_storage::vote_for_self(log, id, at.term)
         .await
-        .map_err(io_context(format!("could not save a vote in term {}", at.term)))
+        .map_err(Error::io(format!("could not save a vote in term {}", at.term)))
 }
 
 /// Returns whether `applied`, the encoded form of the last applied membership, has a voter other than `id`.
@@ -326,13 +325,5 @@ fn invalid_data_dir(path: &Path, what: impl Into<String>) -> Error {
     Error::InvalidDataDir {
         path: path.to_owned(),
         what: what.into(),
-    }
-}
-
-/// Returns a function that wraps an I/O error with the context `what`.
-fn io_context(what: impl Into<String>) -> impl FnOnce(io::Error) -> Error {
-    move |source| Error::Io {
-        what: what.into(),
-        source,
     }
 }

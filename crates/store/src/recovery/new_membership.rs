@@ -49,7 +49,7 @@ use crate::member::{ClusterMember, NodeId, RecoveryMember};
 use crate::raft::proposal::{EntryPayload, MemberRecord, Membership, RaftEntry, log_id};
 use crate::raft::{codec, log_storage, membership};
 use crate::recovery::identity::{self, NodeIdentity};
-use crate::recovery::{invalid_data_dir, io_context};
+use crate::recovery::invalid_data_dir;
 
 #[cfg(test)]
 mod tests;
@@ -77,7 +77,7 @@ pub(crate) async fn force_new_membership(
     config: &Config,
     quarantine: Option<String>,
 ) -> Result<NodeIdentity, Error> {
-    let last = log_storage::last_membership(log, applied).map_err(io_context("could not read the last membership"))?;
+    let last = log_storage::last_membership(log, applied).map_err(Error::io("could not read the last membership"))?;
     let state = log.status();
     let (Some(members), Some(last), Some(end)) = (&config.recovery, last, state.last.or(state.purged)) else {
         warn!("skipping recovery because this node has never been part of a cluster");
@@ -107,13 +107,13 @@ pub(crate) async fn force_new_membership(
     log.save_committed(state.committed.min(Some(last_kept)));
     log_storage::vote_for_self(log, me, vote_term)
         .await
-        .map_err(io_context("could not save a vote"))?;
+        .map_err(Error::io("could not save a vote"))?;
     let identity = identity.switch_after_recovery(me, &last, config)?;
     if last_kept != end {
         warn!(first = last_kept.index + 1, last = end.index, "discarding log entries");
         log_storage::truncate_after(log, Some(last_kept))
             .await
-            .map_err(io_context("could not discard log entries"))?;
+            .map_err(Error::io("could not discard log entries"))?;
     }
     let at = Position {
         term: entry_term,
@@ -121,7 +121,7 @@ pub(crate) async fn force_new_membership(
     };
     log_storage::append(log, make_membership_record(at, cluster, members)?)
         .await
-        .map_err(io_context("could not write the new membership"))?;
+        .map_err(Error::io("could not write the new membership"))?;
     let members: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
     warn!(
         members = members.join(", "),
@@ -276,7 +276,7 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
     let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
     let last = log_storage::last_membership(&log, &applier.applied())
-        .map_err(io_context("could not read the last membership"))?;
+        .map_err(Error::io("could not read the last membership"))?;
     let find_discarded = |index| {
         find_last_kept_entry(dir, &log, &applier.applied(), index)?;
         let discarded = log.position_at(index).zip(log.status().last);
