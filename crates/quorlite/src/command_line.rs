@@ -3,6 +3,7 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::arguments::UsageError;
@@ -42,9 +43,15 @@ pub enum Command {
     Settings(admin::SettingsArguments),
 }
 
-/// Parses the process's command line, which must start with the name of a subcommand, and runs that subcommand.
-pub fn run_subcommand() -> anyhow::Result<ExitCode> {
-    match CommandLine::parse().command {
+/// Parses the process's command line and runs its subcommand. `args` are the arguments after the program name, and must
+/// start with the name of a subcommand.
+pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
+    let parsed = CommandLine::try_parse();
+    if let Err(error) = &parsed {
+        reject_missing_separator(args, error)?;
+    }
+    reject_single_dash(args)?;
+    match parsed.unwrap_or_else(|error| error.exit()).command {
         Some(Command::Bench(options)) => bench::main(options),
         Some(Command::Generate { format, subcommand }) => generate(&format, subcommand.as_deref()),
         Some(Command::Migrate(arguments)) => migrate::main(&arguments),
@@ -53,6 +60,34 @@ pub fn run_subcommand() -> anyhow::Result<ExitCode> {
         Some(Command::Run(arguments)) => run::main(arguments),
         Some(Command::Settings(arguments)) => admin::run_settings_command(&arguments),
         None => unreachable!("the first argument is the name of a subcommand"),
+    }
+}
+
+/// Explains `error` if the application's command line follows the options of `quorlite run` without `--`.
+fn reject_missing_separator(args: &[String], error: &clap::Error) -> Result<(), UsageError> {
+    let starts_application = matches!(args, [command, option, ..] if command == "run" && option.starts_with('-'));
+    let unexpected = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+    match unexpected.filter(|_| starts_application && error.kind() == ErrorKind::UnknownArgument) {
+        Some(program) if !program.starts_with('-') => Err(UsageError(format!(
+            "unexpected argument {program:?}; put -- between the options and the application's command line: quorlite \
+             run --name NAME --data DIR -- {program}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Rejects a long option with one dash, which is how `quorlited` spells its flags. clap would read `-dry-run` as the
+/// option `-d` with the value `ry-run`.
+fn reject_single_dash(args: &[String]) -> Result<(), UsageError> {
+    let root = CommandLine::command();
+    let subcommand = args.first().and_then(|name| root.find_subcommand(name));
+    let options = subcommand.into_iter().flat_map(clap::Command::get_arguments);
+    let long_names: Vec<&str> = options.filter_map(clap::Arg::get_long).collect();
+    let own_args = args.iter().take_while(|arg| *arg != "--");
+    let mut names = own_args.filter_map(|arg| arg.strip_prefix('-')?.split('=').next());
+    match names.find(|name| long_names.contains(name)) {
+        Some(name) => Err(UsageError(format!("unknown option -{name}; did you mean --{name}?"))),
+        None => Ok(()),
     }
 }
 

@@ -49,7 +49,7 @@ fn main() -> ExitCode {
                 .map(|()| ExitCode::SUCCESS)
                 .map_err(Into::into)
         }
-        (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(),
+        (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(&args),
         _ => return shell::main(ProgramName::Quorlite, CommandLine::command(), &args),
     };
     result.unwrap_or_else(|error| {

@@ -150,7 +150,9 @@ fn subcommands_reject_invalid_command_lines() {
         ("settings set", "NAME=on|off"),
         ("settings set changes=maybe", "followed by =on or =off"),
         ("migrate status", "expected one directory"),
+        ("migrate -dry-run d", "did you mean --dry-run?"),
         ("run --name a --data d", "<APPLICATION>"),
+        ("run --name a --data d ./notes -port 80", "--data DIR -- ./notes"),
         (
             "run --name a --data d --import --discard -- true",
             "cannot be used with",
