@@ -125,15 +125,13 @@ async fn exceeding_the_body_result_or_read_limit_returns_an_error() {
         response.body,
         r#"{"results":[],"error":"result exceeds the limit of 100000 bytes"}"#
     );
-    // Wait for the previous read's thread to finish, because only one read is allowed at a time.
-    wait_until_no_query_is_running(&server).await;
     assert_eq!(server.post("/db/query", r#"["SELECT 1"]"#).await.status, 200);
 }
 
 #[tokio::test]
 async fn slow_query_is_logged_with_its_plan() {
     let (_temp_dir, dir) = temp_data_dir();
-    let mut server = TestServer::start(&dir, &["-node-id", "n1", "-slow-query-threshold", "1ns"]).await;
+    let server = TestServer::start(&dir, &["-node-id", "n1", "-slow-query-threshold", "1ns"]).await;
     server.post_text("/db/execute", r#"["CREATE TABLE slow (a)"]"#).await;
     server
         .post_text("/db/query", r#"[["SELECT a FROM slow WHERE a = ?", "secret"]]"#)
@@ -144,9 +142,7 @@ async fn slow_query_is_logged_with_its_plan() {
     server
         .post_text("/db/query", r#"["SELECT count(*) FROM slow; SELECT a FROM slow"]"#)
         .await;
-    server.send_signal("TERM");
-    assert!(server.wait_for_exit().await.success());
-    let log = server.log();
+    // Slow statements are logged after the response has been sent.
     for part in [
         "slow query",
         "SELECT a FROM slow WHERE a = ?",
@@ -154,8 +150,9 @@ async fn slow_query_is_logged_with_its_plan() {
         "INSERT INTO slow VALUES(?)",
         "SELECT count(*) FROM slow; SELECT a FROM slow",
     ] {
-        assert!(log.contains(part), "{part}: {log}");
+        server.wait_for_log(part).await;
     }
+    let log = server.log();
     assert!(!log.contains("secret"), "{log}");
 }
 

@@ -1,7 +1,8 @@
 //! Tracks the reads in progress on this node, cancels them on request, and logs slow statements.
 //!
-//! A read is registered when it starts waiting for a reader thread, and stays registered until that thread finishes.
-//! Short reads that complete on the calling thread, without a reader thread, are never registered.
+//! A read is registered when it starts waiting for a reader thread, and stays registered until just before its
+//! response ends. Short reads that complete on the calling thread, without a reader thread, are never
+//! registered.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

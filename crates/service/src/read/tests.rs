@@ -104,6 +104,22 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
     assert!(chunks.all(async |chunk| chunk.is_ok()).await);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn read_is_unregistered_before_its_response_ends() {
+    let mut options = test_options();
+    // The reader thread logs a slow query after it has responded, which must not keep the read registered.
+    options.slow_query_threshold = Duration::from_nanos(1);
+    let single_node = SingleNode::start(Service::new(options)).await;
+    let (service, caller) = (&single_node.service, client_caller());
+    for row_count in (1..20).chain([20_000]) {
+        let result = service.query(&caller, make_query_with_row_count(row_count), RowEncoder::default);
+        if let ResponseBody::Stream(chunks) = result.await.unwrap().response {
+            assert!(chunks.all(async |chunk| chunk.is_ok()).await);
+        }
+        assert_eq!(service.reads().queries.count(), 0);
+    }
+}
+
 #[tokio::test]
 async fn read_can_be_canceled_by_id() {
     let single_node = start_node(0).await;

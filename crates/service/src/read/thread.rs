@@ -15,6 +15,7 @@ use std::mem;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -32,7 +33,7 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::error;
 
 use crate::error::{Error, FailureKind};
-use crate::read::queries::{RunningQuery, log_slow_statements};
+use crate::read::queries::{QueryRegistration, RunningQuery, log_slow_statements};
 use crate::read::{
     self, BodyChunk, CHUNKS_MAX, ConfirmedRead, MeteredEncoder, ResponseBody, ResultEncoder, TruncatedBody, read_error,
     result_too_large_error, thread_exited_error,
@@ -68,11 +69,13 @@ pub(super) async fn run<E: ResultEncoder>(
         .queries
         .register(id, query.statements, query.caller, cancel.0.clone());
     let registered = registered.ok_or_else(|| read_error(sqlite::Error::Busy))?;
+    let running = Arc::clone(&registered.query);
     let permit = reads.admit(query.options.deadline).await?;
     let (tx, start) = oneshot::channel();
     let sink = ChunkSink {
         metered: MeteredEncoder::new(encoder),
         chunks: BodySender {
+            registration: Some(registered),
             runtime: Handle::current(),
             bytes_max: reads.result_bytes_max(query.caller),
             stall_timeout: reads.limits.stall_timeout,
@@ -88,9 +91,9 @@ pub(super) async fn run<E: ResultEncoder>(
     let (options, index, client) = (query.options, query.index, query.caller.client);
     reads.limits.runner.spawn_low_priority(move || {
         let started_at = Instant::now();
-        execute_read(&node, &registered.query, &options, sink, index, &cancel_token);
+        execute_read(&node, &running, &options, sink, index, &cancel_token);
         if service.is_slow(started_at.elapsed()) {
-            log_slow_statements(&node, &registered.query.statements, started_at.elapsed(), client);
+            log_slow_statements(&node, &running.statements, started_at.elapsed(), client);
         }
         drop(permit);
     });
@@ -183,6 +186,9 @@ enum ResponseStart {
 
 /// The sending half of a response body, owned by the reader thread.
 struct BodySender {
+    /// Dropped before the response ends, so that a client's next request does not find its previous read still listed
+    /// and counted toward [`read::ReadLimits::count_max`].
+    registration: Option<QueryRegistration>,
     runtime: Handle,
     /// Maximum response size; 0 means no limit.
     bytes_max: u64,
@@ -259,6 +265,9 @@ impl BodySender {
         if self.add_bytes_or_fail(rest.len()) {
             return;
         }
+        // The read stays listed while its spill file is sent, which can take a long time.
+        let registration = self.registration.take();
+        let registration = registration.filter(|_| matches!(self.state, SenderState::Spilling { .. }));
         match mem::replace(&mut self.state, SenderState::Ended) {
             SenderState::NotStarted(start) => drop(start.send(ResponseStart::Complete(rest))),
             SenderState::Streaming { last_permit, .. } => drop(last_permit.send(Ok(rest))),
@@ -268,11 +277,10 @@ impl BodySender {
                 mut spill_file,
             } => {
                 self.service.reads().spilled.fetch_add(1, Ordering::Relaxed);
-                if let Err(error) = spill_file
-                    .write(&rest)
-                    .map_err(spill_error)
-                    .and_then(|()| self.send_spill_file(&tx, spill_file))
-                {
+                let written = spill_file.write(&rest).map_err(spill_error);
+                let sent = written.and_then(|()| self.send_spill_file(&tx, spill_file));
+                drop(registration);
+                if let Err(error) = sent {
                     last_permit.send(Err(error));
                 }
             }
@@ -286,6 +294,7 @@ impl BodySender {
     }
 
     fn send_error(&mut self, error: Error) {
+        self.registration = None;
         match mem::replace(&mut self.state, SenderState::Ended) {
             SenderState::NotStarted(start) => drop(start.send(ResponseStart::Failed(error))),
             SenderState::Streaming { last_permit, .. } | SenderState::Spilling { last_permit, .. } => {
