@@ -283,8 +283,8 @@ fn parse_remove_body(body: &[u8]) -> Option<String> {
     fields.is_empty().then_some(name)
 }
 
-/// How often `/readyz?sync` polls the commit index.
-const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How often `/readyz` polls the leader's identity or the commit index while it waits.
+const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Reports whether this node is ready to serve clients, with one line per check.
 async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
@@ -315,9 +315,7 @@ async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
 /// Returns the line for the first check that fails.
 async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Result<(), String> {
     let (service, timeout) = (request.service(), request.params.timeout());
-    let leader = service.leader().ok_or("[+]leader does not exist")?;
-    let described = service.describe_peer(&leader.address, timeout).await;
-    let leader = described.map_err(|error| format!("[+]leader not contactable: {error}"))?;
+    let leader_commit_index = fetch_leader_commit_index(service, timeout).await?;
     lines.push("[+]leader ok".to_owned());
     let status = service.status().map_err(|error| format!("[+]{error}"))?;
     if let Some(reason) = status.health.quarantine {
@@ -332,7 +330,7 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     }
     lines.push("[+]store ok".to_owned());
     if request.params.has_flag("sync") {
-        wait_for_commit(service, leader.commit_index, timeout).await?;
+        wait_for_commit(service, leader_commit_index, timeout).await?;
         lines.push("[+]sync ok".to_owned());
     }
     probe_database(service.clone(), timeout)
@@ -340,6 +338,29 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
         .map_err(|error| format!("[+]db not ok: ({error})"))?;
     lines.push("[+]db ok".to_owned());
     Ok(())
+}
+
+/// Contacts the leader and returns its commit index, or the line that `/readyz` reports on failure.
+///
+/// Starts over if the leader changes in the meantime. Otherwise a frozen leader would block the health checks of all
+/// nodes until `timeout`, and the whole cluster would appear to be down even after the election.
+async fn fetch_leader_commit_index(service: &Service, timeout: Duration) -> Result<u64, String> {
+    loop {
+        let leader = service.leader().ok_or("[+]leader does not exist")?;
+        let leader_changed = async {
+            while service.leader().is_some_and(|current| current.id == leader.id) {
+                tokio::time::sleep(READINESS_POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            described = service.describe_peer(&leader.address, timeout) => {
+                let described = described.map_err(|error| format!("[+]leader not contactable: {error}"))?;
+                return Ok(described.commit_index);
+            }
+            () = leader_changed => {}
+        }
+    }
 }
 
 /// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns the line that `/readyz`
@@ -350,7 +371,7 @@ async fn wait_for_commit(service: &Service, index: u64, timeout: Duration) -> Re
         if tokio::time::Instant::now() >= deadline {
             return Err(format!("[+]sync timeout waiting for index {index}"));
         }
-        tokio::time::sleep(SYNC_POLL_INTERVAL).await;
+        tokio::time::sleep(READINESS_POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -56,6 +56,11 @@ impl Node {
         self.raft_address.clone()
     }
 
+    /// Returns the `HOST:PORT` of the HTTP API.
+    pub fn http_address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
     /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.process.id()

@@ -167,11 +167,13 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
         200
     );
     send_signal(nodes[0].pid(), Signal::STOP);
+    let mut health_check = open_stream(&nodes[1].http_address(), "/readyz?timeout=1h", ACCEPT_ANY);
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline?timeout=1h", PIPELINE_INSERT);
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
     let count = "[\"SELECT count(*) FROM t\"]";
     let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
     assert!(response.contains("[[2]]"), "{response}");
+    read_until(&mut health_check, "[+]node ok");
 }
 
 /// The heads of the POST requests that a relay has received, in lower case.
@@ -283,11 +285,14 @@ fn a_disconnect_from_the_proxy_cancels_the_write() {
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
 }
 
-/// Opens a response stream. HTTP/1.0 avoids the chunked encoding.
-fn open_stream(address: &str, target: &str, accept: &str) -> BufReader<TcpStream> {
+const ACCEPT_ANY: &str = "Accept: */*";
+const ACCEPT_EVENTS: &str = "Accept: text/event-stream";
+
+/// Opens a response stream with one additional `header`. HTTP/1.0 avoids the chunked encoding.
+fn open_stream(address: &str, target: &str, header: &str) -> BufReader<TcpStream> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n");
+    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\n{header}\r\n\r\n");
     stream.write_all(request.as_bytes()).unwrap();
     BufReader::new(stream)
 }
@@ -312,9 +317,9 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
         let (status, response) = send_request(&proxy.address, "POST /db/execute?redirect", &body);
         assert!(status == 200 && !response.contains("error"), "{status} {response}");
     };
-    let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", "text/event-stream");
+    let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", ACCEPT_EVENTS);
     read_until(&mut live, "columns");
-    let mut feeds = ["text/event-stream", "application/jsonl"].map(|accept| {
+    let mut feeds = [ACCEPT_EVENTS, "Accept: application/jsonl"].map(|accept| {
         let mut feed = open_stream(&proxy.address, "/db/changes", accept);
         assert!(read_until(&mut feed, "\r\n\r\n").contains(" 200 "));
         feed
