@@ -59,6 +59,10 @@ const NO_RESPONSES_MAX: u32 = 2;
 /// A peer that is not the leader is considered failed if it does not respond to a probe within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Replaces [`PROBE_TIMEOUT`] for an operation that can be resent to a new leader. The former leader was already silent
+/// for an election timeout before the probe, and abandoning it costs only a retry.
+const REPLACED_LEADER_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// How often a node checks that a peer is still alive while it waits for the peer's response.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -358,16 +362,18 @@ impl Backend {
         let operation = forwarded.operation.as_ref();
         let execution_time = operation.and_then(|operation| operation.execution_time_max(&self.node));
         let extended = deadline + execution_time.unwrap_or_default().min(EXECUTION_WAIT_MAX);
+        let can_run_elsewhere = operation.is_some_and(|operation| {
+            operation.retryability() == Retryability::Safe && !matches!(operation.runs_on(), RunsOn::Node(_))
+        });
         let peer_failed = async {
             loop {
                 tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
                 // Raft's heartbeats show that the leader is alive, and the leader enforces the timeouts itself. Any
                 // other peer, such as a former leader, must respond to a probe.
-                if self.node.leader().is_none_or(|leader| leader.id != peer.id) {
-                    let probe = self.peers.describe(&peer.address, 2 * PROBE_TIMEOUT);
-                    if Instant::now() >= deadline || tokio::time::timeout(PROBE_TIMEOUT, probe).await.is_err() {
-                        return;
-                    }
+                if self.node.leader().is_none_or(|leader| leader.id != peer.id)
+                    && (Instant::now() >= deadline || !self.responds_to_probe(peer, can_run_elsewhere).await)
+                {
+                    return;
                 }
             }
         };
@@ -379,6 +385,18 @@ impl Backend {
                 cause: io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for response"),
             }),
         }
+    }
+
+    /// Returns whether a probe of `peer` ends in time. `can_run_elsewhere` is true if the waiting operation can be
+    /// resent to a new leader.
+    async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
+        let deadline = Instant::now() + PROBE_TIMEOUT;
+        let mut probe = self.peers.describe(&peer.address, 2 * PROBE_TIMEOUT);
+        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT, &mut probe).await.is_ok() {
+            return true;
+        }
+        let is_replaced = self.node.leader().is_some_and(|leader| leader.id != peer.id);
+        !(can_run_elsewhere && is_replaced) && tokio::time::timeout_at(deadline, probe).await.is_ok()
     }
 }
 
