@@ -4,17 +4,19 @@
 //! when they leave the cluster, because another cluster may reuse their addresses. A node that is merely reported as
 //! unreachable stays in the pool, because the reporting node may itself be partitioned.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use reqwest::header::AUTHORIZATION;
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use tokio::sync::watch;
+use tokio::time::MissedTickBehavior;
 
 use crate::settings::{ClientSettings, SettingsError};
 
@@ -27,8 +29,10 @@ pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=2s";
 
 /// Health check timeout. When it expires, the node is marked unresponsive.
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
-/// Delay between two rounds of health checks.
-const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two health checks of a node. Detecting a frozen node takes up to this much longer than the timeout.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// How often [`NodePool::monitor`] retries an incomplete discovery and logs a change of the current node.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between two refreshes of the cluster membership by [`NodePool::monitor`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum age of [`NodePool::recent_log_index`]. The index must be recent, because a node rejects a retry if keys that
@@ -173,10 +177,20 @@ impl NodePool {
 
     /// Checks the health of the nodes and refreshes the membership in a loop. Reports changes to `log`.
     pub async fn monitor(&self, log: impl Fn(&str)) -> Infallible {
+        // Record the first results in the configured order, which selects the first node that is ready.
+        for (host, health) in join_all(self.hosts().into_iter().map(|host| self.check_health(host))).await {
+            self.nodes.send_if_modified(|nodes| nodes.record_health(&host, health));
+        }
+        tokio::select! {
+            never = self.run_health_checks() => never,
+            never = self.run_discovery(log) => never,
+        }
+    }
+
+    async fn run_discovery(&self, log: impl Fn(&str)) -> Infallible {
         let mut next_discovery = Instant::now();
         let (mut last_report, mut last_status) = (Vec::new(), String::new());
         loop {
-            self.check_all_nodes().await;
             if Instant::now() >= next_discovery
                 && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await
             {
@@ -201,7 +215,7 @@ impl NodePool {
             }
             self.nodes
                 .send_if_modified(|nodes| !std::mem::replace(&mut nodes.is_initialized, true));
-            tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
+            tokio::time::sleep(STATUS_INTERVAL).await;
         }
     }
 
@@ -227,18 +241,28 @@ impl NodePool {
         }
     }
 
-    /// Checks all nodes concurrently, and records each result as it arrives.
-    async fn check_all_nodes(&self) {
-        let hosts = self.hosts();
-        let mut checks: FuturesUnordered<_> = hosts.iter().map(|host| self.check_health(host)).collect();
-        while let Some((host, health)) = checks.next().await {
-            self.nodes.send_if_modified(|nodes| nodes.set_health(host, health));
+    /// Checks each node independently of the others. By the time that the check of a frozen leader times out, the nodes
+    /// that have elected its successor are therefore already known to be ready.
+    async fn run_health_checks(&self) -> Infallible {
+        let (mut checks, mut pending_hosts) = (FuturesUnordered::new(), HashSet::<String>::new());
+        let mut interval = tokio::time::interval(HEALTH_CHECK_INTERVAL);
+        interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = interval.tick() => {
+                    let due = self.hosts().into_iter().filter(|host| pending_hosts.insert(host.clone()));
+                    checks.extend(due.map(|host| self.check_health(host)));
+                }
+                Some((host, health)) = checks.next() => {
+                    pending_hosts.remove(&host);
+                    self.nodes.send_if_modified(|nodes| nodes.record_health(&host, health));
+                }
+            }
         }
-        self.nodes.send_if_modified(NodeList::switch_to_ready_node);
     }
 
-    async fn check_health<'h>(&self, host: &'h str) -> (&'h str, Health) {
-        let request = self.request(Method::GET, &self.url(host, "readyz"));
+    async fn check_health(&self, host: String) -> (String, Health) {
+        let request = self.request(Method::GET, &self.url(&host, "readyz"));
         let health = match request.timeout(HEALTH_CHECK_TIMEOUT).send().await {
             Ok(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
             Ok(_) => Health::Ready,
@@ -298,10 +322,16 @@ impl NodeList {
         &self.all[self.current].host
     }
 
-    /// Sets the health of `host`. Returns whether the health changed.
-    fn set_health(&mut self, host: &str, health: Health) -> bool {
-        let known = self.all.iter_mut().find(|node| node.host == host);
-        known.is_some_and(|node| std::mem::replace(&mut node.health, health) != health)
+    /// Records the result of a health check, and switches to `host` if it is ready and the current node is not. An older
+    /// result causes no switch, because that node may have frozen since. Returns whether the health changed.
+    fn record_health(&mut self, host: &str, health: Health) -> bool {
+        let Some(index) = self.all.iter().position(|node| node.host == host) else {
+            return false;
+        };
+        if health == Health::Ready && self.all[self.current].health != Health::Ready {
+            self.current = index;
+        }
+        std::mem::replace(&mut self.all[index].health, health) != health
     }
 
     fn fail_over_from(&mut self, host: &str) {
@@ -317,13 +347,6 @@ impl NodeList {
         let others = (1..count).map(|step| (self.current + step) % count);
         let next = others.min_by_key(|at| self.all[*at].health);
         self.current = next.unwrap_or(self.current);
-    }
-
-    /// Switches to the first ready node if the current node is not ready. Returns whether it switched.
-    fn switch_to_ready_node(&mut self) -> bool {
-        let ready = self.all.iter().position(|node| node.health == Health::Ready);
-        let ready = ready.filter(|_| self.all[self.current].health != Health::Ready);
-        ready.map(|ready| self.current = ready).is_some()
     }
 
     /// Replaces the nodes with the `configured` hosts and the `voters`, each a node ID and its host. Preserves the

@@ -32,17 +32,18 @@ fn set_voters(pool: &NodePool, voters: &[(&str, &str)]) -> Vec<String> {
 #[test]
 fn failover_selects_the_next_ready_node_and_stays_there() {
     let mut nodes = make_list(&["a", "b", "c"]);
-    nodes.set_health("b", Health::Unready);
-    nodes.set_health("a", Health::Unready);
+    nodes.record_health("b", Health::Unready);
+    nodes.record_health("a", Health::Unready);
     nodes.fail_over_from("a");
     assert_eq!(nodes.current_host(), "c");
     // A late failure on the previous node does not cause another failover.
     nodes.fail_over_from("a");
     assert_eq!(nodes.current_host(), "c");
-    nodes.set_health("a", Health::Ready);
-    assert!(!nodes.switch_to_ready_node());
-    nodes.set_health("c", Health::Unresponsive);
-    assert!(nodes.switch_to_ready_node());
+    nodes.record_health("a", Health::Ready);
+    assert_eq!(nodes.current_host(), "c");
+    nodes.record_health("c", Health::Unresponsive);
+    assert_eq!(nodes.current_host(), "c", "a may have frozen since its last check");
+    nodes.record_health("a", Health::Ready);
     assert_eq!(nodes.current_host(), "a");
 }
 
@@ -50,9 +51,9 @@ fn failover_selects_the_next_ready_node_and_stays_there() {
 fn responsive_nodes_are_tried_round_robin_if_none_is_ready() {
     let mut nodes = make_list(&["a", "b", "c", "d"]);
     for host in ["a", "b", "d"] {
-        nodes.set_health(host, Health::Unready);
+        nodes.record_health(host, Health::Unready);
     }
-    nodes.set_health("c", Health::Unresponsive);
+    nodes.record_health("c", Health::Unresponsive);
     for expected in ["b", "d", "a", "b"] {
         nodes.switch_to_next();
         assert_eq!(nodes.current_host(), expected);
