@@ -392,7 +392,10 @@ impl Backend {
     async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
         let deadline = Instant::now() + PROBE_TIMEOUT;
         let mut probe = self.peers.describe(&peer.address, 2 * PROBE_TIMEOUT);
-        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT, &mut probe).await.is_ok() {
+        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT, &mut probe)
+            .await
+            .is_ok()
+        {
             return true;
         }
         let is_replaced = self.node.leader().is_some_and(|leader| leader.id != peer.id);

@@ -43,12 +43,25 @@ impl Node {
 
     /// Starts a three-node cluster and waits until all nodes are voters.
     pub fn start_cluster() -> Vec<Node> {
-        let mut nodes = vec![Node::start_with(&[])];
-        for _ in 0..2 {
+        Node::start_cluster_with(3, &[])
+    }
+
+    /// Starts a cluster of `count` nodes with extra flags, and waits until all nodes are voters.
+    pub fn start_cluster_with(count: usize, flags: &[&str]) -> Vec<Node> {
+        let mut nodes = vec![Node::start_with(flags)];
+        for _ in 1..count {
             let join = nodes[0].raft_address.clone();
-            nodes.push(Node::start_with(&["-join", &join]));
+            nodes.push(Node::start_with(&[&["-join", join.as_str()], flags].concat()));
         }
         nodes
+    }
+
+    /// Kills the node, calls `while_down`, and starts the node again without waiting for it.
+    pub fn restart_after<T>(&mut self, while_down: impl FnOnce() -> T) -> T {
+        self.process.kill().unwrap();
+        let result = while_down();
+        self.process.restart().unwrap();
+        result
     }
 
     /// Returns the node ID, which defaults to the inter-node address.

@@ -176,6 +176,41 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
     read_until(&mut health_check, "[+]node ok");
 }
 
+#[test]
+fn writes_wait_while_the_cluster_has_no_leader() {
+    let mut nodes = Node::start_cluster_with(2, &[]);
+    nodes[0].execute("CREATE TABLE t (n)");
+    let (proxy, follower) = (Proxy::start(nodes[1].port, "127.0.0.1:0"), nodes[1].http_address());
+    let count_rejected_requests = || {
+        let (_, counters) = send_request(&follower, "GET /debug/vars?key=http", "");
+        let counters: Value = serde_json::from_str(&counters).unwrap();
+        counters["http"]["leader_not_found"].as_u64().unwrap()
+    };
+    let writers = nodes[0].restart_after(|| {
+        wait_until("the follower to lose its leader", || {
+            send_request(&follower, "GET /readyz", "")
+                .1
+                .contains("leader does not exist")
+        });
+        let before = count_rejected_requests();
+        let writes = [
+            ("POST /v2/pipeline", PIPELINE_INSERT),
+            ("POST /db/execute", "[\"INSERT INTO t VALUES(7)\"]"),
+        ];
+        let writers = writes.map(|(line, body)| {
+            let address = proxy.address.clone();
+            std::thread::spawn(move || send_request(&address, line, body))
+        });
+        wait_until("several rejected attempts", || count_rejected_requests() > before + 3);
+        writers
+    });
+    for writer in writers {
+        let (status, response) = writer.join().unwrap();
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    }
+    assert_eq!(nodes[1].execute("SELECT count(*) AS n FROM t"), "n\n2\n");
+}
+
 /// The heads of the POST requests that a relay has received, in lower case.
 type RelayedRequests = Arc<Mutex<Vec<String>>>;
 
@@ -337,6 +372,52 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
         assert_eq!(counts, [0, 1], "{received}");
     }
     read_until(&mut live, "row-3");
+}
+
+#[test]
+fn authenticated_live_queries_continue_on_another_node() {
+    const READER: &str = "Authorization: Basic cmVhZGVyOnIzYWQ=";
+    let mut users = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]},
+                   {"username": "reader", "password": "r3ad", "perms": ["query"]},
+                   {"username": "*", "perms": ["ready", "status", "execute"]}]"#;
+    users.write_all(text.as_bytes()).unwrap();
+    let flags = ["-auth", users.path().to_str().unwrap(), "-join-as", "ada"];
+    let mut nodes = Node::start_cluster_with(3, &flags);
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
+    let execute = |sql: &str| {
+        let (status, response) = send_request(&proxy.address, "POST /db/execute", &format!("[\"{sql}\"]"));
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    };
+    execute("CREATE TABLE t (n); INSERT INTO t VALUES('row-1')");
+    // The table must exist on whichever node the proxy selects.
+    for node in &nodes {
+        let target = "/db/query?level=linearizable&q=SELECT+n+FROM+t";
+        wait_until("the first row", || {
+            let response = std::io::read_to_string(open_stream(&node.http_address(), target, READER));
+            response.unwrap().contains("row-1")
+        });
+    }
+
+    let mut stream = TcpStream::connect(&proxy.address).unwrap();
+    let request = format!("POST /db/ticket?q=SELECT+n+FROM+t HTTP/1.0\r\nContent-Length: 0\r\n{READER}\r\n\r\n");
+    stream.write_all(request.as_bytes()).unwrap();
+    let response = std::io::read_to_string(stream).unwrap();
+    let issued: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    let target = "/db/subscribe?q=SELECT+n+FROM+t";
+    assert_eq!(send_request(&proxy.address, &format!("GET {target}"), "").0, 401);
+    let with_ticket = format!("{target}&ticket={}", issued["ticket"].as_str().unwrap());
+    let mut streams = [(with_ticket.as_str(), ACCEPT_EVENTS), (target, READER)].map(|(target, header)| {
+        let mut stream = open_stream(&proxy.address, target, header);
+        read_until(&mut stream, "row-1");
+        stream
+    });
+
+    drop(nodes.remove(0));
+    execute("INSERT INTO t VALUES('row-2')");
+    for stream in &mut streams {
+        read_until(stream, "row-2");
+    }
 }
 
 #[test]

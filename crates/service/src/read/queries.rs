@@ -1,8 +1,7 @@
 //! Tracks the reads in progress on this node, cancels them on request, and logs slow statements.
 //!
 //! A read is registered when it starts waiting for a reader thread, and stays registered until just before its
-//! response ends. Short reads that complete on the calling thread, without a reader thread, are never
-//! registered.
+//! response ends. Short reads that complete on the calling thread, without a reader thread, are never registered.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
