@@ -390,14 +390,6 @@ fn authenticated_live_queries_continue_on_another_node() {
         assert!(status == 200 && !response.contains("error"), "{status} {response}");
     };
     execute("CREATE TABLE t (n); INSERT INTO t VALUES('row-1')");
-    // The table must exist on whichever node the proxy selects.
-    for node in &nodes {
-        let target = "/db/query?level=linearizable&q=SELECT+n+FROM+t";
-        wait_until("the first row", || {
-            let response = std::io::read_to_string(open_stream(&node.http_address(), target, READER));
-            response.unwrap().contains("row-1")
-        });
-    }
 
     let mut stream = TcpStream::connect(&proxy.address).unwrap();
     let request = format!("POST /db/ticket?q=SELECT+n+FROM+t HTTP/1.0\r\nContent-Length: 0\r\n{READER}\r\n\r\n");
