@@ -11,7 +11,6 @@
 use std::time::Duration;
 
 use auth::{Credentials, Permission};
-use bytes::Bytes;
 use command::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
 use command::request::{IdempotencyKey, ReadLevel, SessionContext, Statement, WriteReply};
 use store::Node;

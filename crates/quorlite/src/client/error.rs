@@ -96,7 +96,7 @@ impl From<reqwest::Error> for ClientError {
 }
 
 /// Extracts the `ClientError` from an `io::Error` that was returned by the `Read` implementation of
-/// [`StreamedResponse`]. Any other I/O error is assumed to come from writing the output.
+/// `StreamedResponse`. Any other I/O error is assumed to come from writing the output.
 impl From<io::Error> for ClientError {
     fn from(error: io::Error) -> ClientError {
         match error.downcast::<ClientError>() {

@@ -188,7 +188,7 @@ pub(crate) enum ControlResponseKind {
     ResetFeed(ResetFeed),
 }
 
-/// The wire form of a node's [`HealthReport`].
+/// The wire form of a node's `HealthReport`.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct StateHashesResponse {
     #[prost(message, repeated, tag = "1")]
@@ -225,22 +225,22 @@ pub(crate) struct StateHashesResponse {
     /// knows, or 0.
     #[prost(uint64, tag = "11")]
     pub delivered: u64,
-    /// True if the node needs row changes to be captured. See [`HealthReport::wants_changes`].
+    /// True if the node needs row changes to be captured. See `HealthReport::wants_changes`.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
-    /// See [`HealthReport::entry_memory_max`].
+    /// See `HealthReport::entry_memory_max`.
     #[prost(int64, optional, tag = "20")]
     pub entry_memory_max: Option<i64>,
-    /// See [`HealthReport::request_crashes`].
+    /// See `HealthReport::request_crashes`.
     #[prost(message, repeated, tag = "21")]
     pub request_crashes: Vec<RequestCrash>,
     /// The version of SQLite that the node runs.
     #[prost(string, tag = "22")]
     pub sqlite_version: String,
-    /// See [`HealthReport::apply_time_max_ms`].
+    /// See `HealthReport::apply_time_max_ms`.
     #[prost(uint64, tag = "23")]
     pub apply_time_max_ms: u64,
-    /// See [`HealthReport::opened_at_index`].
+    /// See `HealthReport::opened_at_index`.
     #[prost(uint64, tag = "24")]
     pub opened_at_index: u64,
 }
