@@ -9,11 +9,9 @@ use std::time::Duration;
 use memory::ProcessMemory;
 use serde::Serialize;
 use serde_json::{Value, json};
-use service::node::{BUCKET_BOUNDS_US, Role};
+use service::node::{BUCKET_BOUNDS_US, NodeStatus, Role};
 use service::{Error, Service};
 use tokio::time::MissedTickBehavior;
-
-use crate::endpoint::metrics::database_file_bytes;
 
 #[cfg(test)]
 mod tests;
@@ -82,7 +80,6 @@ impl MetricsHistory {
 impl MetricsSample {
     fn collect(service: &Service) -> Result<Self, Error> {
         let (status, metrics) = (service.status()?, service.store_metrics()?);
-
         let lag = |matched: &u64| status.last_log.0.saturating_sub(*matched);
         let [execute, ..] = &service.metrics().durations;
         Ok(Self {
@@ -102,4 +99,12 @@ impl MetricsSample {
                 .collect(),
         })
     }
+}
+
+/// Returns the size of the database file, or of the file whose name has an additional `suffix` such as `-wal`. Returns 0
+/// if the file does not exist.
+pub(crate) fn database_file_bytes(status: &NodeStatus, suffix: &str) -> u64 {
+    let mut path = status.database.clone().into_os_string();
+    path.push(suffix);
+    std::fs::metadata(path).map_or(0, |metadata| metadata.len())
 }

@@ -19,6 +19,7 @@ use service::{Error, Permission, Service, VERSION};
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, plain_route};
+use crate::history::database_file_bytes;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -529,12 +530,4 @@ fn count_open_files() -> usize {
 pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
-}
-
-/// Returns the size of the database file, or of the file whose name has an additional `suffix` such as `-wal`. Returns 0
-/// if the file does not exist.
-pub fn database_file_bytes(status: &NodeStatus, suffix: &str) -> u64 {
-    let mut path = status.database.clone().into_os_string();
-    path.push(suffix);
-    std::fs::metadata(path).map_or(0, |metadata| metadata.len())
 }

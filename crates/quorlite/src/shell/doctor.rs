@@ -181,7 +181,7 @@ fn measure_clock_offset(client: &ApiClient, url: &str) -> Option<f64> {
     let request = OutgoingRequest::post(&url, make_json_body(&["SELECT unixepoch('subsec')"]))
         .with_timeout(RequestTimeout::Short);
     let before = now();
-    let response = client.send(&request).ok()?.error_for_status().ok()?.json().ok()?;
+    let response = client.fetch(&request).ok()?.json().ok()?;
     let middle = f64::midpoint(before, now());
     Some((response["results"][0]["values"][0][0].as_f64()? - middle) * 1e3)
 }
@@ -205,13 +205,7 @@ fn fetch_hashes(client: &ApiClient, nodes: &mut [NodeStatus]) {
 
 fn fetch_hash(client: &ApiClient, url: &str) -> Option<(u64, String)> {
     let url = format!("{url}/quorlite/hash");
-    let response = client
-        .send(&OutgoingRequest::get(&url))
-        .ok()?
-        .error_for_status()
-        .ok()?
-        .json()
-        .ok()?;
+    let response = client.fetch(&OutgoingRequest::get(&url)).ok()?.json().ok()?;
     Some((response["index"].as_u64()?, response["hash"].as_str()?.to_owned()))
 }
 
