@@ -43,8 +43,7 @@ async fn make_backup() -> (Vec<u8>, u64) {
 }
 
 async fn content_hash(node: &SingleNode) -> u64 {
-    let hash = node.node.content_hash().await.unwrap().hash;
-    hash
+    node.node.content_hash().await.unwrap().hash
 }
 
 fn make_restore_config(bucket: &TestBucket, fields: &str) -> AutoRestore {
