@@ -18,7 +18,7 @@ pub const SQLITE_NOMEM: i32 = 7;
 pub const SQLITE_READONLY: i32 = 8;
 /// The statement was canceled, or ran out of time.
 pub const SQLITE_INTERRUPT: i32 = 9;
-/// The statement was not run, because it relies on a TEMP table that would not last long enough.
+/// A commit was rejected, because it would drop a TEMP table that the session may still need.
 pub const SQLITE_MISUSE: i32 = 21;
 /// The values do not match the statement's parameters.
 pub const SQLITE_RANGE: i32 = 25;

@@ -83,6 +83,9 @@ pub struct SessionContext {
     /// The values of the overridden settings.
     #[prost(uint32, tag = "3")]
     pub enabled_settings: u32,
+    /// Whether the session ends with this request. If not, the request must drop every TEMP table that it creates.
+    #[prost(bool, tag = "4")]
+    pub is_last_request: bool,
 }
 
 impl SessionContext {
@@ -373,8 +376,7 @@ pub struct StatementResult {
     /// The session's counters after the statement. Present only if the request has a [`SessionContext`].
     #[prost(message, optional, tag = "12")]
     pub counters: Option<SessionCounters>,
-    /// Whether a TEMP table exists after the statement. Reported for each statement of an interactive transaction, and
-    /// for the last statement of a request that has a [`SessionContext`].
+    /// Whether a TEMP table exists after the statement. Reported only in an interactive transaction.
     #[prost(bool, tag = "13")]
     pub has_temp_table: bool,
 }

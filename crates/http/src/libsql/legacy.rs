@@ -116,6 +116,7 @@ pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
     };
     let mut results = ResultWriter::new(ResultFormat::Pipeline);
     let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
+    stream.is_closed_next = true;
     stream.run_batch(steps, &mut results).await;
     stream.close().await;
     if let Err(error) = stream.finish().await {

@@ -31,7 +31,7 @@ use tokio::sync::mpsc;
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
-use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody};
+use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::results::{ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
@@ -89,7 +89,9 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
     let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
+    let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
     for (index, request) in requests.into_iter().enumerate() {
+        stream.is_closed_next = close_index == Some(index + 1);
         if index > 0 {
             out.push(b',');
         }

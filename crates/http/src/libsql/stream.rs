@@ -39,6 +39,8 @@ pub struct HranaStream<'r> {
     /// been a BEGIN, and the statements that follow a BEGIN must not run outside their transaction.
     rejection: Option<HranaError>,
     is_closed: bool,
+    /// Whether the stream is closed directly after the current request.
+    pub is_closed_next: bool,
     /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
     request_position: u64,
 }
@@ -92,6 +94,7 @@ impl<'r> HranaStream<'r> {
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
             is_closed: false,
+            is_closed_next: false,
             request_position: 0,
         }
     }
@@ -263,7 +266,9 @@ impl<'r> HranaStream<'r> {
         if !has_begin {
             self.run_one(ClassifiedStatement::new("BEGIN")).await?;
         }
-        for statement in group {
+        let count = group.len();
+        for (index, statement) in group.into_iter().enumerate() {
+            self.session.is_last_request = index + 1 == count;
             self.run_group(vec![statement], &mut results).await;
             if !results.is_ok(results.outcomes.len() - 1) {
                 return results.into_json();
@@ -294,7 +299,10 @@ impl<'r> HranaStream<'r> {
                 results.record_skipped();
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
-                self.run_atomic_block(block.collect(), results).await;
+                let block = block.collect();
+                self.session.is_last_request = self.is_closed_next && !steps.as_slice().iter().any(is_write_step);
+                self.run_atomic_block(block, results).await;
+                self.session.is_last_request = false;
             } else if let Some((_, statement)) = steps.next() {
                 match statement {
                     Ok(statement) => drop(self.run_group(vec![statement], results).await),
@@ -419,6 +427,18 @@ fn batch_cost(steps: &[BatchStep]) -> u64 {
 
 /// A batch step's condition, and its statement or the reason why the statement is invalid.
 type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
+
+fn is_write_step((_, statement): &ValidatedStep) -> bool {
+    statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
+}
+
+/// Returns whether a statement of this kind may change the database.
+fn is_write(kind: &StatementKind) -> bool {
+    matches!(
+        kind,
+        StatementKind::Insert | StatementKind::UpdateOrDelete | StatementKind::CreateTemp | StatementKind::Other
+    )
+}
 
 /// Returns how many of `steps` form a block that can run as one atomic request, if they start with such a block.
 /// `first_index` is the position of `steps[0]` in its batch. The block must have this form:

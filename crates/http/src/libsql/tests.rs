@@ -803,6 +803,8 @@ async fn transaction_control_follows_sqlite() {
         ("BEGIN", None),
         ("CREATE TEMP TABLE copy(a)", None),
         ("INSERT INTO t VALUES(1)", None),
+        ("COMMIT", Some("SQLITE_MISUSE")),
+        ("DROP TABLE copy", None),
         ("COMMIT", None),
     ];
     let results = execute_on_one_stream(&server, &steps.map(|(sql, _)| sql)).await;
@@ -813,43 +815,53 @@ async fn transaction_control_follows_sqlite() {
 }
 
 #[tokio::test]
-async fn the_first_write_after_a_commit_has_dropped_a_temp_table_fails() {
+async fn commit_fails_while_a_temp_table_exists() {
     let server = TestServer::start_leader().await;
-    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
     let create = "CREATE TEMP TABLE copy(a INTEGER PRIMARY KEY AUTOINCREMENT)";
-    for (statements, is_lost) in [
-        (&["BEGIN", create, "COMMIT"][..], true),
-        (&["SAVEPOINT a", create, "RELEASE a", "SELECT 1", "BEGIN"], true),
-        (
-            &[
-                "BEGIN",
-                create,
-                "SAVEPOINT a",
-                "DROP TABLE copy",
-                "ROLLBACK TO a",
-                "COMMIT",
-            ],
-            true,
-        ),
-        (
-            &[
-                "BEGIN",
-                create,
-                "ALTER TABLE copy RENAME TO b",
-                "DROP TABLE b",
-                "COMMIT",
-            ],
-            false,
-        ),
-        (&["BEGIN", "SAVEPOINT a", create, "ROLLBACK TO a", "COMMIT"], false),
-        (&["BEGIN", create, "ROLLBACK"], false),
+    for (script, is_rejected) in [
+        ("BEGIN; #; COMMIT", true),
+        ("SAVEPOINT a; #; RELEASE a", true),
+        ("BEGIN; #; SAVEPOINT a; DROP TABLE copy; ROLLBACK TO a; COMMIT", true),
+        ("BEGIN; #; ALTER TABLE copy RENAME TO b; DROP TABLE b; COMMIT", false),
+        ("BEGIN; SAVEPOINT a; #; ROLLBACK TO a; COMMIT", false),
+        ("BEGIN; #; ROLLBACK; BEGIN; COMMIT", false),
     ] {
-        let writes = ["DELETE FROM t", "DELETE FROM t", "ROLLBACK"];
-        let results = execute_on_one_stream(&server, &[statements, &writes].concat()).await;
+        let script = format!("{}; SELECT * FROM copy; ROLLBACK", script.replace('#', create));
+        let statements: Vec<_> = script.split("; ").collect();
+        let results = execute_on_one_stream(&server, &statements).await;
         let codes: Vec<_> = results.iter().map(|result| result["code"].as_str()).collect();
-        let mut expected = vec![None; statements.len() + 2];
-        expected[statements.len()] = is_lost.then_some("SQLITE_MISUSE");
-        assert_eq!(codes[..expected.len()], expected, "{statements:?}");
+        // After a rejected COMMIT, the table and the transaction still exist.
+        let mut expected = vec![None; statements.len() - 3];
+        expected.extend(match is_rejected {
+            true => [Some("SQLITE_MISUSE"), None, None],
+            false => [None, Some("SQL_INPUT_ERROR"), Some("SQLITE_UNKNOWN")],
+        });
+        assert_eq!(codes, expected, "{script}");
+    }
+}
+
+#[tokio::test]
+async fn a_request_can_leave_a_temp_table_behind_only_at_the_end_of_its_session() {
+    let server = TestServer::start_leader().await;
+    execute_on_one_stream(&server, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]).await;
+    let copy = ["CREATE TEMP TABLE copy AS SELECT * FROM t", "DELETE FROM t"];
+    let count = "SELECT count(*) FROM t";
+    for path in ["/db/execute?transaction", "/db/execute?transaction=false"] {
+        let (session, body) = ([("x-quorlite-session", "new")], json!(copy).to_string());
+        let response = server.send(hyper::Method::POST, path, &session, &body).await;
+        assert!(response.body.contains("SQLITE_MISUSE"), "{}", response.body);
+    }
+    let batch = |after| make_transaction_batch("SELECT 1", &copy, after);
+    for (requests, commit_error, rows) in [
+        (json!([batch(count)[0]]), Some("SQLITE_MISUSE"), "1"),
+        (batch("INSERT INTO t SELECT * FROM copy"), Some("SQLITE_MISUSE"), "1"),
+        (batch(count), None, "0"),
+    ] {
+        let response = post_pipeline(&server, &Value::Null, requests).await;
+        let errors = &response["results"][0]["response"]["result"]["step_errors"];
+        assert_eq!(errors[4]["code"].as_str(), commit_error, "{response}");
+        let counted = execute_sql(&server, count, json!([])).await;
+        assert_eq!(counted["rows"][0][0]["value"], rows, "{response}");
     }
 }
 

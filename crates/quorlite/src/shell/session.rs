@@ -183,6 +183,12 @@ impl Session {
         self.error_count += 1;
     }
 
+    /// Stops a script if `sqlite_code` means that the server rejected a commit because of a TEMP table. The script stops
+    /// even if it ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
+    pub fn stop_if_temp_table_is_lost(&mut self, sqlite_code: &str) {
+        self.is_aborted |= sqlite_code == "SQLITE_MISUSE" && self.source != InputSource::Terminal;
+    }
+
     /// Prints a message to stdout, even if results are redirected to a file.
     pub fn print(&self, text: &str) -> Result<(), ClientError> {
         writeln!(io::stdout(), "{text}").map_err(ClientError::Output)

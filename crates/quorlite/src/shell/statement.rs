@@ -41,7 +41,7 @@ pub struct StatementError {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can use TEMP tables without BEGIN.
+    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can leave TEMP tables behind.
     pub is_whole_session: bool,
     /// The script position of each statement. Empty if all statements are at the session's current position.
     pub locations: &'t [Option<Location>],
@@ -200,9 +200,7 @@ fn report_statement_errors(
         session.record_error();
     }
     for error in errors {
-        // The server reports a TEMP table that does not last as long as the script expects. Stop even if the script
-        // ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
-        session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
+        session.stop_if_temp_table_is_lost(&error.code);
         if let Some(location) = batch.locations.get(error.position) {
             session.location.clone_from(location);
         }

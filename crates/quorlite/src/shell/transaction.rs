@@ -271,7 +271,8 @@ fn commit(session: &mut Session) -> Result<(), ClientError> {
         }
     };
     session.transaction.has_failed = true;
-    // A deferred foreign key violation leaves the transaction open, but a script cannot repair it.
+    session.stop_if_temp_table_is_lost(response["sqlite_code"].as_str().unwrap_or_default());
+    // A deferred foreign key violation or a TEMP table leaves the transaction open, but a script cannot repair it.
     if session.transaction.script_syntax.is_some() && session.transaction.token().is_some() {
         session.transaction.abort(&session.client, "");
         session.transaction.state = State::Direct;

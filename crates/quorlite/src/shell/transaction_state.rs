@@ -205,12 +205,12 @@ impl BufferedTransaction {
 
     /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
     /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
-    /// tables. However, it returns no rows, and does not report leftover TEMP tables to the session.
+    /// tables. However, it returns no rows, and does not reject leftover TEMP tables.
     pub fn needs_load(&self) -> bool {
         let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let needs_session =
-            |text: &String| matches!(sql::classify(text), StatementKind::Query | StatementKind::CreateTemp);
+        let has = |kind: StatementKind| self.statements.iter().any(|text| sql::classify(text) == kind);
         let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
-        is_large && !self.statements.iter().any(needs_session) || self.statements.iter().any(writes_schema)
+        (is_large && !has(StatementKind::Query) || self.statements.iter().any(writes_schema))
+            && !has(StatementKind::CreateTemp)
     }
 }

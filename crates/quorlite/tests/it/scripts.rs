@@ -104,24 +104,30 @@ fn a_temp_table_never_vanishes_in_the_middle_of_a_script() {
     let (code, _, stderr) = run_script(node.shell_command(&[]), rebuild);
     assert!(code == 1 && stderr.contains("run BEGIN"), "{stderr}");
     assert_eq!(query_user_ids(&node), "1 2");
-    let (code, _, stderr) = run_script(node.shell_command(&[]), format!("BEGIN;\n{rebuild}COMMIT;\n"));
+    let (code, _, stderr) = run_script(
+        node.shell_command(&[]),
+        format!("BEGIN;\n{rebuild}DROP TABLE copy;\nCOMMIT;\n"),
+    );
     assert_eq!((code, query_user_ids(&node).as_str()), (0, "2 3"), "{stderr}");
     node.execute(rebuild);
     assert_eq!(query_user_ids(&node), "3 4");
 
     let copy = "BEGIN;\nCREATE TEMP TABLE Copy AS SELECT id FROM User;\n";
     for rest in [
+        "DROP TABLE User;\nCOMMIT;\nCREATE TABLE User(id);\nINSERT INTO User SELECT * FROM Copy;\n",
         "COMMIT;\nDELETE FROM User;\n",
         "COMMIT; BEGIN;\nDELETE FROM User;\nCOMMIT;\n",
+        "SAVEPOINT a;\nDELETE FROM User;\nCOMMIT;\n",
     ] {
         let (code, _, stderr) = run_script(node.shell_command(&[]), format!("{copy}{rest}"));
-        assert!(code == 1 && stderr.contains("a TEMP table was dropped"), "{stderr}");
+        assert!(code == 1 && stderr.contains("drop the table before COMMIT"), "{stderr}");
         assert_eq!(query_user_ids(&node), "3 4");
     }
     // Scripts that otherwise continue after an error must stop too.
     for script in [
         rebuild,
         &format!("{copy}COMMIT;\nDELETE FROM Post;\nDELETE FROM User;\n"),
+        &format!("{copy}SAVEPOINT a;\nCOMMIT;\nDELETE FROM Post;\nDELETE FROM User;\n"),
     ] {
         for shell in [
             node.rqlite_shell_command(&[]),

@@ -17,17 +17,18 @@
 //!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
 //!   be committed individually.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
-//! * A TEMP table never vanishes unnoticed. It lasts only until its transaction commits, whereas SQLite would keep it.
-//!   A script that copies a table to a TEMP table, commits, and then drops the original would lose both copies. CREATE
-//!   TEMP is therefore rejected outside a transaction, and so is the first write after a commit has dropped such a table.
+//! * A TEMP table never vanishes while its session continues. It lasts only until its transaction commits, whereas
+//!   SQLite would keep it, so a script that copies a table to a TEMP table and drops the original would lose both
+//!   copies. COMMIT therefore fails while a TEMP table exists. Outside a transaction, `sqlite::write` rolls back a
+//!   request that leaves a TEMP table behind.
 
 mod keyed;
 mod state;
 
 use command::error::{SQLITE_MISUSE, SqlError};
 use command::request::{
-    Cell, OutcomeKind, RequestKind, ResultSet, Row, Statement, StatementDescription, StatementResult, Value,
-    WriteCounters, WriteReply,
+    Cell, OutcomeKind, RequestKind, ResultSet, Row, SessionContext, Statement, StatementDescription, StatementResult,
+    Value, WriteCounters, WriteReply,
 };
 use sql::{BeginMode, Control, Setting, StatementKind};
 
@@ -41,10 +42,8 @@ use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Serve
 pub use self::keyed::{Attempt, KeyedRequest};
 pub use self::state::SessionState;
 
-const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the end of its transaction; run BEGIN before you create it, and COMMIT after \
-     its last use";
-const TEMP_TABLE_LOST_MESSAGE: &str = "statement not run because a TEMP table was dropped when its transaction ended; move COMMIT after the last use \
-     of the table, and drop the table before COMMIT; if you no longer need the table, retry the statement";
+const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists, because the table cannot outlast its transaction; move COMMIT after \
+     the last use of the table, and drop the table before COMMIT";
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
@@ -59,7 +58,8 @@ pub struct Session<'r> {
     caller: &'r Caller,
     /// The state to continue from in the client's next request.
     pub state: SessionState,
-    /// Whether the client sends no further requests, in which case it can use TEMP objects without BEGIN.
+    /// Whether the session runs no writes after the current call of [`Self::run`], which may then leave TEMP tables
+    /// behind.
     pub is_last_request: bool,
     /// If set, the request that is being handled can be resent without applying any of its writes twice.
     pub keyed: Option<Box<KeyedRequest>>,
@@ -245,7 +245,10 @@ impl<'r> Session<'r> {
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        sql.session = self.state.context;
+        sql.session = self.state.context.map(|context| SessionContext {
+            is_last_request: self.is_last_request,
+            ..context
+        });
         let served = match &mut self.keyed {
             Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
             None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
@@ -261,7 +264,7 @@ impl<'r> Session<'r> {
 
     /// Finds the statements that will change the session if they succeed. Fails if the session
     /// cannot run one of the statements.
-    fn find_changes(&mut self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
+    fn find_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
         if self.state.context.is_none() {
             return Ok(Vec::new());
         }
@@ -283,17 +286,9 @@ impl<'r> Session<'r> {
                 StatementKind::Control(Control::Savepoint(name)) if !self.state.has_room_for_savepoint(name) => {
                     return Err(SqlError::new(TOO_MANY_SAVEPOINTS_MESSAGE));
                 }
-                StatementKind::CreateTemp if !is_in_transaction && !self.is_last_request => {
-                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_NEEDS_TRANSACTION_MESSAGE));
-                }
                 // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
                 StatementKind::Set(Setting::ForeignKeys, _) if is_in_transaction => {}
                 StatementKind::Set(..) | StatementKind::Control(_) => changes.push((position, kind)),
-                StatementKind::Query | StatementKind::Get(_) | StatementKind::Timeout(_) => {}
-                _ if self.state.has_lost_temp_table => {
-                    self.state.has_lost_temp_table = false;
-                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_LOST_MESSAGE));
-                }
                 _ => {}
             }
             Ok(())
@@ -322,12 +317,7 @@ impl<'r> Session<'r> {
             return;
         };
         context.counters = last.counters.unwrap_or(context.counters);
-        match self.state.transaction {
-            // The statements of a transaction that an earlier attempt has committed are not run again.
-            Some(_) if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) => {}
-            Some(_) => self.state.has_temp_table = last.has_temp_table,
-            None => self.state.has_lost_temp_table |= last.has_temp_table,
-        }
+        self.state.has_temp_table = last.has_temp_table && self.state.transaction.is_some();
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
@@ -421,7 +411,7 @@ impl<'r> Session<'r> {
             return Ok(committed_earlier());
         }
         let served = ran.inspect_err(|error| match error.kind() {
-            FailureKind::TransactionCommitted => self.state.end_committed_transaction(),
+            FailureKind::TransactionCommitted => self.state.set_transaction(None),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
             _ => {}
         })?;
@@ -444,7 +434,7 @@ impl<'r> Session<'r> {
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
         if let Some(keyed) = self.keyed.as_mut().filter(|_| !self.state.is_aborted) {
             if keyed.is_committed {
-                self.state.end_committed_transaction();
+                self.state.set_transaction(None);
                 return Ok(succeeded(0, None));
             }
             // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
@@ -454,20 +444,15 @@ impl<'r> Session<'r> {
         let committed = if self.state.is_aborted {
             self.close().await;
             Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
+        } else if self.state.has_temp_table && !self.is_last_request {
+            Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_EXISTS_MESSAGE).into())
         } else {
             self.service.commit(self.caller, token).await
         };
-        match committed.as_ref().map_err(Error::kind) {
-            Err(FailureKind::Rejected | FailureKind::Unauthorized) => {}
-            Ok(_) => self.state.end_committed_transaction(),
-            Err(FailureKind::Unknown) => {
-                self.state.end_committed_transaction();
-                self.state.failed_commit = Some(token);
-            }
-            Err(_) => {
-                self.state.set_transaction(None);
-                self.state.failed_commit = Some(token);
-            }
+        let failure = committed.as_ref().err().map(Error::kind);
+        if !matches!(failure, Some(FailureKind::Rejected | FailureKind::Unauthorized)) {
+            self.state.set_transaction(None);
+            self.state.failed_commit = failure.map(|_| token);
         }
         committed.map(|served| succeeded(served.response.index, served.served_by))
     }

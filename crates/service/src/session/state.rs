@@ -51,9 +51,6 @@ pub struct SessionState {
     /// Whether the open transaction has a TEMP table.
     #[prost(bool, tag = "20")]
     pub(super) has_temp_table: bool,
-    /// Whether a commit has dropped a TEMP table, and the client has not been told yet.
-    #[prost(bool, tag = "21")]
-    pub(super) has_lost_temp_table: bool,
     /// The number of times that statements were sent to the open transaction.
     #[prost(uint64, tag = "15")]
     pub(super) statement_number: u64,
@@ -82,12 +79,6 @@ impl SessionState {
             (self.has_unsent_settings, self.is_aborted, self.has_temp_table) = (false, false, false);
             self.statement_number = 0;
         }
-    }
-
-    /// Returns the session to autocommit mode after its transaction has committed, or may have committed.
-    pub(super) fn end_committed_transaction(&mut self) {
-        self.has_lost_temp_table |= self.has_temp_table;
-        self.set_transaction(None);
     }
 
     /// Returns whether running queries is certain to leave this state unchanged.

@@ -27,6 +27,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
+use command::error::SQLITE_MISUSE;
 use command::fault;
 use command::request::{
     OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
@@ -53,6 +54,8 @@ const FTS_RANK_IN_WRITE_MESSAGE: &str =
     "a write cannot use FTS5 ranks, because their floating-point values can differ between CPUs";
 const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, send PRAGMA \
      foreign_keys=OFF before DROP TABLE in the same request; otherwise delete this table's rows first";
+const TEMP_TABLE_LEFT_MESSAGE: &str = "request rolled back because a TEMP table cannot outlast its transaction; run BEGIN before you create the table, \
+     and drop the table before COMMIT";
 /// Error code for a request that was rolled back because a statement did not meet its condition on the number of
 /// affected rows.
 const CONDITION_FAILED: &str = "condition_failed";
@@ -342,12 +345,29 @@ impl<'a> EntryExecutor<'a> {
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
-        let has_temp_table = self.request.session.is_some() && self.has_temp_table()?;
-        if let Some(last) = self.outcomes.last_mut() {
-            last.has_temp_table = has_temp_table;
+        if self.request.session.is_some_and(|session| !session.is_last_request) && self.has_temp_table()? {
+            return Ok(self.reject_leftover_temp_table(atomic));
         }
         self.store_counters();
         Ok(AttemptOutcome::Done(self.into_executed_entry(request_error)))
+    }
+
+    /// Rolls back the whole entry, because the session's next request could rely on a TEMP table that no longer exists.
+    /// An atomic request fails at its last unit, which is typically COMMIT. In any other request, every unit fails.
+    fn reject_leftover_temp_table(mut self, is_atomic: bool) -> AttemptOutcome {
+        let failed_count = if is_atomic { 1 } else { self.outcomes.len() };
+        let error = SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_LEFT_MESSAGE);
+        let error = truncate_error_for_reply(error, failed_count);
+        for result in self.outcomes.iter_mut().rev().take(failed_count) {
+            *result = StatementResult::new(OutcomeKind::Error(error.clone()));
+        }
+        self.effect_hash.add_request_failure();
+        let counters = self.counters();
+        let executed = self.into_executed_entry(None);
+        AttemptOutcome::RolledBack(RetryState {
+            finished: Some(Box::new(FinishedEntry { executed, counters })),
+            ..RetryState::default()
+        })
     }
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
