@@ -354,7 +354,7 @@ impl Connection {
                 // accumulate here. If this reply does not fit within the memory limit, send it without its statement
                 // results.
                 if Share::Results.reserve(service::reply_bytes(&reply)).is_err() {
-                    reply = service::sql::reply_without_results(reply.index);
+                    reply = reply.without_results();
                 }
                 self.send_buffered(id, PayloadKind::Reply, encode_reply(reply)).await;
             }

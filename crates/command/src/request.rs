@@ -11,6 +11,12 @@ use bytes::Bytes;
 
 use crate::error::SqlError;
 
+/// Error code for a write that was executed, but whose results are not available.
+pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
+
+/// Maximum length of the error message in a [`ResultSummary`].
+const SUMMARY_MESSAGE_BYTES_MAX: usize = 1024;
+
 /// A write request, as it is proposed and stored in the log.
 ///
 /// The proposing node sets `clock_us` and `seed` once. Every replica evaluates SQL's time and random functions from
@@ -312,7 +318,7 @@ pub struct WriteReply {
     #[prost(message, repeated, tag = "1")]
     pub outcomes: Vec<StatementResult>,
     /// A request-level failure. If set, the request had no effect, with two exceptions: the code `reply_not_kept` means
-    /// that the request was applied, and `outcome_unknown` means that it may have been applied.
+    /// that the request was executed, and `outcome_unknown` means that it may have been applied.
     #[prost(message, optional, tag = "2")]
     pub error: Option<RequestFailure>,
     /// The log index at which the request was applied; 0 if it never reached the log.
@@ -328,10 +334,60 @@ impl WriteReply {
             error: Some(RequestFailure {
                 message: message.into(),
                 code: code.into(),
-                sqlite_code: 0,
+                ..RequestFailure::default()
             }),
             index: 0,
         }
+    }
+
+    /// Creates the reply for a request that was executed, and whose results are reduced to `summary`.
+    pub fn summarized(message: impl Into<String>, summary: ResultSummary) -> Self {
+        Self {
+            error: Some(RequestFailure {
+                message: message.into(),
+                code: REPLY_NOT_KEPT.to_owned(),
+                sqlite_code: summary.first_error.as_ref().map_or(0, |error| error.code),
+                summary: Some(Box::new(summary)),
+            }),
+            ..Self::default()
+        }
+    }
+
+    /// Returns a small substitute for a reply that is too large to store or to send. The substitute still reports
+    /// whether a statement failed.
+    #[must_use]
+    pub fn without_results(&self) -> Self {
+        if self.error.is_some() {
+            return self.clone();
+        }
+        let mut results = (0..).zip(&self.outcomes);
+        let failed = results.find_map(|(position, result)| Some((position, result.error()?)));
+        let summary = ResultSummary {
+            first_error: failed.map(|(_, error)| error.clone().truncated(SUMMARY_MESSAGE_BYTES_MAX)),
+            first_error_position: failed.map_or(0, |(position, _)| position),
+            counters: self.outcomes.last().and_then(|result| result.counters),
+        };
+        let message = match &summary.first_error {
+            None => "the request was applied, but its results are too large to store or return; do not retry the \
+                 request; use a query to read the rows"
+                .to_owned(),
+            Some(error) => format!(
+                "the results are too large to store or return, and statement {} failed, which rolled back the request \
+                 if it was atomic: {error}",
+                summary.first_error_position + 1
+            ),
+        };
+        Self {
+            index: self.index,
+            ..Self::summarized(message, summary)
+        }
+    }
+
+    /// Returns whether the request's idempotency key is marked as used, but nothing is known about the outcome. The
+    /// request may have succeeded, failed or been aborted.
+    pub fn is_outcome_lost(&self) -> bool {
+        let is_lost = |failure: &RequestFailure| failure.code == REPLY_NOT_KEPT && failure.summary.is_none();
+        self.error.as_ref().is_some_and(is_lost)
     }
 }
 
@@ -342,8 +398,8 @@ impl From<SqlError> for WriteReply {
         Self {
             error: Some(RequestFailure {
                 message: error.message,
-                code: String::new(),
                 sqlite_code: error.code,
+                ..RequestFailure::default()
             }),
             ..Self::default()
         }
@@ -362,6 +418,30 @@ pub struct RequestFailure {
     /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
     #[prost(int32, tag = "3")]
     pub sqlite_code: i32,
+    /// For [`REPLY_NOT_KEPT`], what is still known about the results. `None` if the stored reply has been evicted.
+    #[prost(message, optional, boxed, tag = "4")]
+    pub summary: Option<Box<ResultSummary>>,
+}
+
+/// The outcome of a request, without the results of its statements.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ResultSummary {
+    /// The error of the first statement that failed, if any.
+    #[prost(message, optional, tag = "1")]
+    pub first_error: Option<SqlError>,
+    /// The position of that statement among the results, starting at 0.
+    #[prost(uint64, tag = "2")]
+    pub first_error_position: u64,
+    /// The session's counters after the request.
+    #[prost(message, optional, tag = "3")]
+    pub counters: Option<SessionCounters>,
+}
+
+impl ResultSummary {
+    /// Returns whether the statement at `position` and all earlier statements succeeded.
+    pub fn has_succeeded(&self, position: usize) -> bool {
+        self.first_error.is_none() || (position as u64) < self.first_error_position
+    }
 }
 
 /// The result of one statement.

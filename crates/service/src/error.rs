@@ -21,9 +21,6 @@ pub const KEY_EXPIRED: &str = "unknown";
 /// Error code for a write whose idempotency key was already used with a different request.
 pub const KEY_REUSED: &str = "key_reused";
 
-/// Error code for a write that took effect, but whose results are not available.
-pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
-
 /// Error code for a write that definitely did not take effect.
 pub const NOT_APPENDED: &str = "not_appended";
 

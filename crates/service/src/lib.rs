@@ -54,7 +54,7 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Transactions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT};
+pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};

@@ -443,7 +443,7 @@ async fn propose_batch(
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
-        if abort_cause.is_some() && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
+        if abort_cause.is_some() && reply.as_ref().is_ok_and(WriteReply::is_outcome_lost) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
         }
@@ -522,7 +522,7 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         return Ok(QueueResult::Applied(reply.index));
     };
     match failure.code.as_str() {
-        crate::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
+        command::request::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
         NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
         OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
         _ => Ok(QueueResult::Failed {

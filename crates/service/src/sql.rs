@@ -36,17 +36,6 @@ const LEADER_FAILED_MESSAGE: &str =
     "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
 pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str = "the leader no longer knows whether the write was applied or discarded";
 
-/// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
-/// memory to send the real results.
-pub fn reply_without_results(index: u64) -> WriteReply {
-    let text = "the request was applied, but its results need more memory than this node has left; \
-         do not retry the request; use a query to read the rows";
-    WriteReply {
-        index,
-        ..WriteReply::failed(text, crate::REPLY_NOT_KEPT)
-    }
-}
-
 impl Service {
     /// Runs write statements through the log, forwarding them to the leader if necessary.
     ///
@@ -153,7 +142,7 @@ impl Service {
         })
         .into();
         let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
-        if is_reply_not_kept(&reply) {
+        if reply.is_outcome_lost() {
             return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));
         }
         Ok(Some(reply).filter(|reply| !is_aborted(reply)))
@@ -406,13 +395,4 @@ fn is_blocked_pragma(sql: &str) -> bool {
         pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
             || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
     })
-}
-
-/// Returns whether the request's key is marked as used, but its reply is gone. Aborting a key also marks it as used, so
-/// this does not prove that the write was applied once [`Service::resolve_write`] has been called.
-pub(crate) fn is_reply_not_kept(reply: &WriteReply) -> bool {
-    reply
-        .error
-        .as_ref()
-        .is_some_and(|failure| failure.code == "reply_not_kept")
 }

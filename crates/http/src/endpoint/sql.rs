@@ -230,14 +230,9 @@ pub fn make_write_response(
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
     if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
-        // The encoded results do not fit in memory. The write has already been applied, so respond without its results
+        // The encoded results do not fit in memory. The write has already been executed, so respond without its results
         // instead of rejecting the request.
-        return self::make_write_response(
-            style,
-            &service::sql::reply_without_results(reply.index),
-            began,
-            Vec::new(),
-        );
+        return self::make_write_response(style, &reply.without_results(), began, Vec::new());
     }
     let tail = ResponseTail {
         elapsed: began.elapsed(),

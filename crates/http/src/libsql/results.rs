@@ -14,14 +14,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
-use command::request::{OutcomeKind, RequestFailure, StatementResult, WriteReply};
+use command::request::{OutcomeKind, REPLY_NOT_KEPT, RequestFailure, StatementResult, WriteReply};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
-use service::{
-    Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT, ResponseBody, TruncatedBody, WriteOutcome,
-};
+use service::{Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, ResponseBody, TruncatedBody, WriteOutcome};
 use sql::StatementKind;
 use tokio::sync::mpsc;
 
@@ -586,18 +584,28 @@ fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCo
 
 /// Adds the results of a request that reached the log, but whose reply has no results.
 fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
-    let kind = match failure.code.as_str() {
-        REPLY_NOT_KEPT => {
-            for kind in kinds {
-                results.results_not_kept.push(results.outcomes.len());
-                match kind {
-                    StatementKind::Control(_) => results.push_empty_result(),
-                    _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
-                }
+    if let Some(summary) = &failure.summary {
+        let end = results.outcomes.len() + kinds.len();
+        for (_, kind) in kinds
+            .iter()
+            .enumerate()
+            .filter(|(position, _)| summary.has_succeeded(*position))
+        {
+            results.results_not_kept.push(results.outcomes.len());
+            match kind {
+                StatementKind::Control(_) => results.push_empty_result(),
+                _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
             }
-            return GroupOutcome::Applied;
         }
-        OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
+        let Some(error) = &summary.first_error else {
+            return GroupOutcome::Applied;
+        };
+        results.record_error(HranaError::from_sqlite(error));
+        results.skip_until(end);
+        return GroupOutcome::NotApplied;
+    }
+    let kind = match failure.code.as_str() {
+        REPLY_NOT_KEPT | OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
         _ => FailureKind::Rejected,
     };
     let error = Error {

@@ -738,7 +738,7 @@ async fn committed_batch_is_not_reported_as_rolled_back_if_a_result_is_too_large
 }
 
 #[test]
-fn reply_without_results_reports_the_true_outcome() {
+fn reply_without_an_outcome_reports_every_step_as_unknown() {
     let kinds = ["BEGIN", "DELETE FROM t", "COMMIT"].map(sql::classify);
     let add = |code: &str| {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
@@ -746,10 +746,11 @@ fn reply_without_results_reports_the_true_outcome() {
         let to_code = |step: Option<Result<(), HranaError>>| step.map(|step| step.err().map(|error| error.code));
         (outcome, results.outcomes.into_iter().map(to_code).collect::<Vec<_>>())
     };
-    let (outcome, steps) = add(service::REPLY_NOT_KEPT);
-    assert!(matches!(outcome, GroupOutcome::Applied));
-    assert_eq!(steps, [Some(None), Some(Some("RESPONSE_TOO_LARGE")), Some(None)]);
-    for code in [service::OUTCOME_UNKNOWN, service::KEY_EXPIRED] {
+    for code in [
+        command::request::REPLY_NOT_KEPT,
+        service::OUTCOME_UNKNOWN,
+        service::KEY_EXPIRED,
+    ] {
         let (outcome, steps) = add(code);
         assert!(matches!(outcome, GroupOutcome::Unknown(_)));
         assert_eq!(steps, [Some(Some("TRANSACTION_UNKNOWN")); 3]);

@@ -40,8 +40,8 @@ use crate::{
 /// The position that the end marker is stored with.
 const END_POSITION: u64 = u64::MAX;
 
-const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key has expired, or was already used for \
-     different statements; check the data before you retry";
+const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key or stored response has expired, \
+     or the key was already used for different statements; check the data before you retry";
 const NOT_RESENT_MESSAGE: &str =
     "the request was not executed again, because a node failed during each of two attempts to execute it";
 
@@ -159,7 +159,9 @@ impl KeyedRequest {
             },
         };
         match &served.response {
-            OperationResponse::Reply(reply) if is_key_unusable(reply) || is_aborted(reply) => {
+            OperationResponse::Reply(reply)
+                if is_key_unusable(reply) || is_aborted(reply) || reply.is_outcome_lost() =>
+            {
                 self.stop_diverged();
             }
             // A write that never reached the log, e.g. because it timed out, leaves its key to the next write.

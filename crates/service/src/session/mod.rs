@@ -27,8 +27,8 @@ mod state;
 
 use command::error::{SQLITE_MISUSE, SqlError};
 use command::request::{
-    Cell, OutcomeKind, RequestKind, ResultSet, Row, SessionContext, Statement, StatementDescription, StatementResult,
-    Value, WriteCounters, WriteReply,
+    Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
+    StatementResult, Value, WriteCounters, WriteReply,
 };
 use sql::{BeginMode, Control, Setting, StatementKind};
 
@@ -37,7 +37,7 @@ use crate::sql::make_rejected_reply;
 use crate::transaction::{
     BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
 };
-use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
+use crate::{Caller, Error, FailureKind, OperationResponse, Served, Service, SqlRequest};
 
 pub use self::keyed::{Attempt, KeyedRequest};
 pub use self::state::SessionState;
@@ -299,25 +299,33 @@ impl<'r> Session<'r> {
 
     /// Updates the state after a request, with its counters and with those of its `changes` that succeeded.
     fn record_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
-        let results = match response {
-            SqlResponse::Reply(reply) if reply.error.as_ref().is_some_and(|error| error.code == REPLY_NOT_KEPT) => None,
-            SqlResponse::Reply(reply) => Some(&reply.outcomes),
+        let reply = match response {
+            SqlResponse::Reply(reply) => Some(reply),
             SqlResponse::Rows(_) => None,
         };
-        for (position, kind) in changes {
-            let is_success = |result: &StatementResult| result.error().is_none();
+        let summary = reply.and_then(|reply| reply.error.as_ref()?.summary.as_deref());
+        let has_succeeded = |position: usize| match (reply, summary) {
+            (_, Some(summary)) => summary.has_succeeded(position),
+            (Some(reply), None) => reply
+                .outcomes
+                .get(position)
+                .is_some_and(|result| result.error().is_none()),
+            (None, None) => true,
+        };
+        for (_, kind) in changes.into_iter().filter(|(position, _)| has_succeeded(*position)) {
             match kind {
-                _ if results.is_some_and(|results| !results.get(position).is_some_and(is_success)) => {}
                 StatementKind::Set(setting, is_on) => self.state.set(setting, is_on),
                 StatementKind::Control(control) => self.state.track_savepoint(control),
                 _ => {}
             }
         }
-        let (Some(context), Some(last)) = (&mut self.state.context, results.and_then(|results| results.last())) else {
-            return;
-        };
-        context.counters = last.counters.unwrap_or(context.counters);
-        self.state.has_temp_table = last.has_temp_table && self.state.transaction.is_some();
+        let Some(context) = &mut self.state.context else { return };
+        let last = reply.and_then(|reply| reply.outcomes.last());
+        let counters = last.and_then(|last| last.counters).or_else(|| summary?.counters);
+        context.counters = counters.unwrap_or(context.counters);
+        if let Some(last) = last {
+            self.state.has_temp_table = last.has_temp_table && self.state.transaction.is_some();
+        }
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
@@ -502,7 +510,10 @@ fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
 /// Returns the response to a statement whose transaction was committed by an earlier attempt of the same request.
 fn committed_earlier() -> Served<SqlResponse> {
     Served {
-        response: SqlResponse::Reply(WriteReply::failed(COMMITTED_EARLIER_MESSAGE, REPLY_NOT_KEPT)),
+        response: SqlResponse::Reply(WriteReply::summarized(
+            COMMITTED_EARLIER_MESSAGE,
+            ResultSummary::default(),
+        )),
         served_by: None,
     }
 }

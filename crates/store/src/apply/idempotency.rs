@@ -39,12 +39,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use command::fault;
-use command::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, WriteReply};
+use command::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, REPLY_NOT_KEPT, WriteReply};
 use prost::Message;
 use sqlite::{DatabaseWriter, Error};
 use sqlite::{StoredKey, StoredReply, StoredWindow};
 
-/// Maximum size of a stored reply. For a larger reply, only the key is stored.
+/// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
 /// Number of sequence numbers that a window covers. Must exceed the number of forwarded writes that a node can have in
 /// flight.
@@ -166,9 +166,11 @@ impl IdempotencyKeys {
                 if self.replies.len() == FORWARD_REPLIES_MAX {
                     self.replies.pop_front();
                 }
-                if reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
-                    self.replies.push_back((*key, reply.clone()));
-                }
+                let cached = match reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
+                    true => reply.clone(),
+                    false => reply.without_results(),
+                };
+                self.replies.push_back((*key, cached));
                 Ok(())
             }
         }
@@ -216,7 +218,7 @@ impl IdempotencyKeys {
                 .find(|(known, _)| is_same_forward_key(known, key));
             return match known {
                 Some((_, reply)) => KeyLookup::Resolved(reply.clone()),
-                None => reject_write(index, REPLY_NOT_STORED_MESSAGE, "reply_not_kept"),
+                None => reject_write(index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
             };
         }
         // The bit is not set, but an earlier attempt may have been recorded in a window that has since been evicted.
@@ -356,7 +358,7 @@ fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Res
     let reply = writer.find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
         Some(Ok(reply)) => KeyLookup::Resolved(reply),
-        Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, "reply_not_kept"),
+        Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
     })
 }
 
@@ -403,9 +405,9 @@ fn store_client_key(
 }
 
 fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
-    let bytes = without_timings(reply).encode_to_vec();
+    let mut bytes = without_timings(reply).encode_to_vec();
     if bytes.len() > STORED_REPLY_BYTES_MAX {
-        return Ok(());
+        bytes = reply.without_results().encode_to_vec();
     }
     // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
     // the replies between them use.

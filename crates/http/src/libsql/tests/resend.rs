@@ -200,3 +200,26 @@ async fn a_resent_batch_does_not_take_the_failure_branch_of_a_committed_transact
     }
     assert_eq!(read_values(&server).await, "1");
 }
+
+#[tokio::test]
+async fn a_resent_batch_reports_its_true_outcome_if_its_results_were_too_large_to_store() {
+    let server = start_server().await;
+    let large = "INSERT INTO t VALUES(7) RETURNING zeroblob(20000)";
+    for (key, last, values) in [("failed", "SELECT * FROM missing", ""), ("committed", "SELECT 1", "7")] {
+        let batch = make_transaction_batch("SELECT 1", &[large, last], "SELECT last_insert_rowid()");
+        let body = json!({ "requests": batch });
+        let (_, first) = send_pipeline(&server, key, "first", &body).await;
+        let (_, resent) = send_pipeline(&server, key, "resend", &body).await;
+        let [first, resent] = [&first, &resent].map(|response| &response["results"][0]["response"]["result"]);
+        assert_eq!(resent["step_errors"][2]["code"], "RESPONSE_TOO_LARGE", "{resent}");
+        assert_eq!(resent["step_results"][4].is_object(), key == "committed", "{resent}");
+        // COMMIT, ROLLBACK and the final query.
+        for step in 4..=6 {
+            assert_eq!(resent["step_results"][step], first["step_results"][step], "{resent}");
+        }
+        if key == "failed" {
+            assert_eq!(resent["step_errors"][3], first["step_errors"][3]);
+        }
+        assert_eq!(read_values(&server).await, values);
+    }
+}
