@@ -161,6 +161,9 @@ pub struct SqlRequest {
     /// The settings and counters of the client's session. If absent, the statements use the cluster's.
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
+    /// Whether an [`Operation::Request`] goes through the log even if it only reads, so that its reply is stored.
+    #[prost(bool, tag = "13")]
+    pub must_log: bool,
     /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
     #[prost(fixed64, tag = "20")]
     pub client_id: u64,

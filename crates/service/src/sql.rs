@@ -249,7 +249,7 @@ impl Service {
 
     /// Determines whether a request can run on read connections or must go through the log.
     async fn choose_execution_path(&self, backend: &Backend, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
-        if is_obvious_write(&sql.statements) {
+        if sql.must_log || is_obvious_write(&sql.statements) {
             return Ok(ExecutionPath::Log);
         }
         if read::are_short_reads(&backend.node, self.reads().limits.runner, &sql.statements) {

@@ -15,7 +15,7 @@ use command::rows::RowEncoder;
 use memory::{OutputBuffer, Reservation, Share};
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
-use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
+use service::session::{COMMITTED_EARLIER_MESSAGE, KeyedRequest, Session, SessionState, SqlResponse};
 use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
 use sql::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
@@ -163,6 +163,7 @@ impl<'r> HranaStream<'r> {
     ) -> Result<(), HranaError> {
         self.request_position = self.request_position.wrapping_add(1 << 32);
         self.session.set_position(self.request_position);
+        self.session.set_precondition(false);
         // Many requests complete without waiting for anything, so let other tasks run now and then.
         coop::consume_budget().await;
         if self.rejection.is_none() {
@@ -203,7 +204,12 @@ impl<'r> HranaStream<'r> {
                 write_batch_result(&results, out);
             }
             StreamRequest::Sequence(text) => {
-                for statement in sql::split_statements(&into_text(text)?) {
+                let text = into_text(text)?;
+                // A sequence stops at its first error, so each of its writes depends on the reads before it.
+                let has_write = || sql::split_statements(&text).any(|each| is_write(&sql::classify(each)));
+                let is_precondition = self.session.keyed.is_some() && run_cpu_bound(text.len() as u64, has_write);
+                self.session.set_precondition(is_precondition);
+                for statement in sql::split_statements(&text) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
@@ -289,14 +295,21 @@ impl<'r> HranaStream<'r> {
         let cost = batch_cost(&steps);
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
+        let last_conditional_write = steps.iter().rposition(|step| step.0.is_some() && is_write_step(step));
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
             self.session.set_position(self.request_position + index as u64);
+            self.session
+                .set_precondition(last_conditional_write.is_some_and(|last| index < last));
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 steps.next();
-                results.record_skipped();
+                match self.session.is_committed_by_earlier_attempt() {
+                    // The condition was evaluated without the real results, so the earlier attempt may have run the step.
+                    true => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", COMMITTED_EARLIER_MESSAGE)),
+                    false => results.record_skipped(),
+                }
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
                 let block = block.collect();

@@ -12,19 +12,23 @@
 //!  attempt 2  stored reply    UPDATE: runs       end marker
 //! ```
 //!
-//! * An attempt that finds a key stored with another position has taken a different branch, e.g. because a SELECT
-//!   failed in only one attempt. It stops, and the outcome of the request is unknown.
+//! * A read on whose success a later write depends is logged like a write, so that all attempts take the same branch.
+//! * Attempts can still take different branches, e.g. if a write times out in only one of them. An attempt that finds a
+//!   key stored with another position stops, and the outcome of the request is unknown.
 //! * A resent request ends by storing the next key as an end marker, so that an earlier attempt cannot later apply a
 //!   write that the client saw skipped.
-//! * Each attempt that runs BEGIN gets its own transaction. Only the transaction whose token is stored under the next
-//!   key may commit. A later attempt rolls that transaction back, or skips its own copy if it has committed.
+//! * Each attempt that runs BEGIN gets its own transaction, and claims the right to commit it by storing its token under
+//!   the next key. A later attempt skips its own copy if that transaction has committed. Otherwise it rolls that
+//!   transaction back and claims the following key, unless the earlier attempt has already continued without committing.
 //! * The owner of a transaction that an earlier request began detects a repeated statement by its
 //!   [number](crate::transaction::TransactionStatements::number), and aborts the transaction.
 //! * A temporary failure, such as a leader election, stops the request, so that no later statement depends on it.
 
+use std::mem;
+
 use auth::Permission;
 use command::entry::AbortTransaction;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, WriteReply};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, WriteReply};
 use command::rows::RowEncoder;
 use store::error::WriteOutcome;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -33,8 +37,8 @@ use crate::read::ResultEncoder;
 use crate::sql::{into_reply, is_aborted};
 use crate::transaction::TransactionToken;
 use crate::{
-    Caller, Error, FailureKind, KEY_EXPIRED, KEY_REUSED, Operation, OperationResponse, Served, Service, SqlRequest,
-    authorize,
+    Caller, Error, FailureKind, KEY_EXPIRED, KEY_REUSED, Operation, OperationResponse, ReadConsistency, Served,
+    Service, SqlRequest, authorize,
 };
 
 /// The position that the end marker is stored with.
@@ -43,7 +47,7 @@ const END_POSITION: u64 = u64::MAX;
 const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key or stored response has expired, \
      or the key was already used for different statements; check the data before you retry";
 const NOT_RESENT_MESSAGE: &str =
-    "the request was not executed again, because a node failed during each of two attempts to execute it";
+    "the statement had no effect and was not retried, because a node failed during each of two attempts to execute it";
 
 /// Which attempt to send a request this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +60,17 @@ pub enum Attempt {
     Resolve,
 }
 
+/// Whether an attempt may commit the transaction that it has open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// The transaction may commit, once any pending claim has been stored.
+    Granted,
+    /// An earlier attempt has committed the transaction, so its statements are skipped.
+    Committed,
+    /// An earlier attempt has continued without committing the transaction, so COMMIT must fail.
+    Denied,
+}
+
 /// The progress of one attempt of a request that has an idempotency key.
 #[derive(Debug)]
 pub struct KeyedRequest {
@@ -65,10 +80,13 @@ pub struct KeyedRequest {
     pub(super) position: u64,
     /// The number of derived keys that are stored.
     keys_used: u64,
-    /// The position of the BEGIN of the open transaction, if this attempt ran that BEGIN and has not stored the token.
-    pub(super) unclaimed_begin: Option<u64>,
-    /// Whether an earlier attempt has already committed the open transaction.
-    pub(super) is_committed: bool,
+    /// Whether a later write depends on the success of the next statement.
+    pub(super) is_precondition: bool,
+    /// Whether the leader must still be confirmed; see [`Self::confirm_leader`].
+    must_confirm_leader: bool,
+    /// The position and token of the last BEGIN, if this attempt has not stored the token yet.
+    pub(super) pending_claim: Option<(u64, TransactionToken)>,
+    pub(super) claim: Claim,
     /// Whether a write or COMMIT of this request may have been applied.
     pub(super) has_effects: bool,
     /// The error that stopped the request.
@@ -79,12 +97,14 @@ impl KeyedRequest {
     /// Starts an attempt of the request whose idempotency key is `key`.
     pub fn new(key: ClientKey, attempt: Attempt) -> Box<Self> {
         Box::new(Self {
+            must_confirm_leader: attempt == Attempt::Resend && key.is_from_proxy,
             key,
             attempt,
             position: 0,
             keys_used: 0,
-            unclaimed_begin: None,
-            is_committed: false,
+            is_precondition: false,
+            pending_claim: None,
+            claim: Claim::Granted,
             has_effects: false,
             stopped_by: None,
         })
@@ -108,10 +128,21 @@ impl KeyedRequest {
         self.stop(Error::new(FailureKind::Conflict, DIVERGED_MESSAGE))
     }
 
-    /// Stops an [`Attempt::Resolve`] at a statement that has no stored reply.
-    fn stop_unresolved(&mut self) -> Error {
-        let text = format!("{NOT_RESENT_MESSAGE}; it may have been partly applied");
-        self.stop(Error::new(FailureKind::Conflict, text))
+    /// Confirms that the leader is alive before the proxy's resent request first uses it. The proxy stops executing a
+    /// request after two node failures, and forwarding to the leader that has just failed would count its failure twice.
+    pub(super) async fn confirm_leader(&mut self, service: &Service, caller: &Caller) -> Result<(), Error> {
+        if !mem::take(&mut self.must_confirm_leader) {
+            return Ok(());
+        }
+        let read = SqlRequest {
+            read: Some(ReadConsistency {
+                level: ReadLevel::Linearizable.into(),
+                ..ReadConsistency::default()
+            }),
+            ..SqlRequest::default()
+        };
+        let confirmed = service.confirm_local_read(caller, &read).await;
+        confirmed.map_err(|error| self.stop(Error::new(FailureKind::Busy, error.to_string())))
     }
 
     /// Returns the next derived key. It contains a space, so it differs from every key that a client can send.
@@ -135,28 +166,29 @@ impl KeyedRequest {
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<OperationResponse>, Error> {
-        let key = (kind != RequestKind::Query).then(|| self.next_key(self.position));
-        // Resolving a write appends a log entry. `Service::run_statements` checks the permission in all other cases.
-        if self.attempt == Attempt::Resolve && key.is_some() {
-            authorize(caller, Permission::Execute)?;
-        }
-        let served = match (self.attempt, key) {
-            (Attempt::First | Attempt::Resend, key) => {
-                sql.key = key;
-                service.run_statements(caller, kind, sql, encoder).await?
+        sql.must_log =
+            kind == RequestKind::Query && self.is_precondition && caller.identity.has_permission(Permission::Request);
+        let kind = if sql.must_log { RequestKind::Request } else { kind };
+        if kind != RequestKind::Query {
+            // Resolving a write appends a log entry. `Service::run_statements` checks the permission in all other cases.
+            if self.attempt == Attempt::Resolve {
+                authorize(caller, Permission::Execute)?;
             }
-            (Attempt::Resolve, None) => return Err(self.stop_unresolved()),
-            (Attempt::Resolve, Some(key)) => match service.resolve_write(caller, key).await? {
-                Some(reply) => Served {
-                    response: OperationResponse::Reply(reply),
-                    served_by: None,
-                },
-                None if self.has_effects => return Err(self.stop_unresolved()),
-                None => {
-                    let text = format!("{NOT_RESENT_MESSAGE}; it had no effect");
-                    return Err(self.stop(Error::new(FailureKind::WriteDiscarded, text)));
-                }
-            },
+            self.claim_transaction(service, caller).await?;
+        }
+        sql.key = (kind != RequestKind::Query).then(|| self.next_key(self.position));
+        let served = if self.attempt == Attempt::Resolve {
+            let not_resent = || Error::new(FailureKind::WriteDiscarded, NOT_RESENT_MESSAGE);
+            let Some(reply) = service.resolve_write(caller, sql.key.ok_or_else(not_resent)?).await? else {
+                self.keys_used += 1;
+                return Err(not_resent());
+            };
+            Served {
+                response: OperationResponse::Reply(reply),
+                served_by: None,
+            }
+        } else {
+            service.run_statements(caller, kind, sql, encoder).await?
         };
         match &served.response {
             OperationResponse::Reply(reply)
@@ -174,31 +206,35 @@ impl KeyedRequest {
         Ok(served)
     }
 
-    /// Obtains the right to commit `token`, if this attempt began the transaction and has not done so yet. Returns the
-    /// token of another attempt's transaction if that transaction has already committed. Any error stops the request.
+    /// Stores the pending claim, if there is one, and updates [`Self::claim`]. Returns the token of another attempt's
+    /// transaction if that transaction has already committed. Any error stops the request.
     pub(super) async fn claim_transaction(
         &mut self,
         service: &Service,
         caller: &Caller,
-        token: TransactionToken,
     ) -> Result<Option<TransactionToken>, Error> {
-        let Some(position) = self.unclaimed_begin.take() else {
+        let Some((position, token)) = self.pending_claim.take() else {
             return Ok(None);
         };
+        let first_key = self.keys_used;
         loop {
             let stored = self.store_marker(service, caller, position, token.to_string()).await?;
-            let claimant = match stored.parse::<TransactionToken>() {
-                Ok(claimant) if claimant == token && self.attempt == Attempt::Resolve => {
-                    return Err(self.stop_unresolved());
-                }
-                Ok(claimant) if claimant == token => return Ok(None),
+            let claimant = match stored.map(|note| note.parse::<TransactionToken>()) {
+                Some(Ok(claimant)) if claimant == token => return Ok(None),
                 // A first attempt that finds another attempt's token has been abandoned by its client.
-                Ok(claimant) if self.attempt != Attempt::First => claimant,
-                Ok(_) | Err(_) => return Err(self.stop_diverged()),
+                Some(Ok(claimant)) if self.attempt != Attempt::First => claimant,
+                None if self.keys_used > first_key => {
+                    self.claim = Claim::Denied;
+                    return Ok(None);
+                }
+                Some(_) | None => return Err(self.stop_diverged()),
             };
             match service.rollback(caller, claimant).await {
                 Ok(_) => {}
-                Err(error) if error.kind() == FailureKind::TransactionCommitted => return Ok(Some(claimant)),
+                Err(error) if error.kind() == FailureKind::TransactionCommitted => {
+                    (self.claim, self.has_effects) = (Claim::Committed, true);
+                    return Ok(Some(claimant));
+                }
                 Err(error) => return Err(self.stop(error)),
             }
         }
@@ -209,7 +245,9 @@ impl KeyedRequest {
         let may_write = caller.identity.has_permission(Permission::Execute);
         if self.stopped_by.is_none() && self.attempt != Attempt::First && may_write {
             // An error is recorded in `stopped_by`.
-            let _ = self.store_marker(service, caller, END_POSITION, String::new()).await;
+            if let Ok(None) = self.store_marker(service, caller, END_POSITION, String::new()).await {
+                self.stop_diverged();
+            }
         }
         match self.stopped_by.take() {
             Some(error) if self.has_effects && error.outcome() == WriteOutcome::NotAppended => Err(Error::new(
@@ -222,14 +260,15 @@ impl KeyedRequest {
     }
 
     /// Stores `note` under the next key without changing any data. Returns the note that the key is stored with, which
-    /// differs if another attempt came first. Any error stops the request.
+    /// differs if another attempt came first, or `None` if that attempt used the key for another position. Any error
+    /// stops the request.
     async fn store_marker(
         &mut self,
         service: &Service,
         caller: &Caller,
         position: u64,
         note: String,
-    ) -> Result<String, Error> {
+    ) -> Result<Option<String>, Error> {
         let key = Some(self.next_key(position));
         let mut forwarded = Operation::Resolve(AbortTransaction { key, note }).into();
         let served = service.run(caller, &mut forwarded, RowEncoder::default).await;
@@ -237,8 +276,9 @@ impl KeyedRequest {
         match reply.map_err(|error| self.stop(error))? {
             reply if is_aborted(&reply) => {
                 self.keys_used += 1;
-                Ok(reply.error.unwrap_or_default().message)
+                Ok(reply.error.map(|failure| failure.message))
             }
+            reply if reply.error.as_ref().is_some_and(|failure| failure.code == KEY_REUSED) => Ok(None),
             _ => Err(self.stop_diverged()),
         }
     }

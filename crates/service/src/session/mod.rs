@@ -39,6 +39,7 @@ use crate::transaction::{
 };
 use crate::{Caller, Error, FailureKind, OperationResponse, Served, Service, SqlRequest};
 
+use self::keyed::Claim;
 pub use self::keyed::{Attempt, KeyedRequest};
 pub use self::state::SessionState;
 
@@ -47,7 +48,8 @@ const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
-const COMMITTED_EARLIER_MESSAGE: &str =
+/// The error message for the statements of a transaction that [`Session::is_committed_by_earlier_attempt`].
+pub const COMMITTED_EARLIER_MESSAGE: &str =
     "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
@@ -97,6 +99,24 @@ impl<'r> Session<'r> {
         }
     }
 
+    /// States whether a later write of a [`KeyedRequest`] depends on the success of the next statements. Such a
+    /// statement goes through the log even if it only reads, so that it has the same result in every attempt.
+    pub fn set_precondition(&mut self, is_precondition: bool) {
+        if let Some(keyed) = &mut self.keyed {
+            keyed.is_precondition = is_precondition;
+        }
+    }
+
+    /// Returns whether an earlier attempt of a [`KeyedRequest`] has committed the open transaction. Its statements are
+    /// then not run again, and their results are unknown.
+    pub fn is_committed_by_earlier_attempt(&self) -> bool {
+        self.state.transaction.is_some() && self.has_claim(Claim::Committed)
+    }
+
+    fn has_claim(&self, claim: Claim) -> bool {
+        self.keyed.as_ref().is_some_and(|keyed| keyed.claim == claim)
+    }
+
     /// Ends a [`KeyedRequest`] that may have run several statements. Does nothing for other requests.
     ///
     /// # Errors
@@ -128,6 +148,9 @@ impl<'r> Session<'r> {
     ) -> Result<Served<SqlResponse>, Error> {
         if let Some(error) = self.keyed.as_ref().and_then(|keyed| keyed.stopped_by.clone()) {
             return Err(error);
+        }
+        if let Some(keyed) = self.keyed.as_mut().filter(|_| kind != RequestKind::Query) {
+            Box::pin(keyed.confirm_leader(self.service, self.caller)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
             self.send(kind, sql, encoder).await
@@ -340,18 +363,24 @@ impl<'r> Session<'r> {
             foreign_keys: self.state.get(Setting::ForeignKeys),
             ..BeginTransaction::new(mode)
         };
+        if let Some(keyed) = &mut self.keyed {
+            // The previous transaction is still unclaimed if a first attempt has rolled it back.
+            keyed.claim_transaction(self.service, self.caller).await?;
+            keyed.claim = Claim::Granted;
+        }
         let served = self.service.begin(self.caller, begin).await?;
         let mut token = served.response.token;
         if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
-            keyed.is_committed = false;
-            keyed.unclaimed_begin = (mode != TransactionMode::Read).then_some(keyed.position);
-            // A first attempt waits until COMMIT, because most transactions do not end in the request that began them.
-            if keyed.attempt != Attempt::First
-                && let Some(committed) = keyed.claim_transaction(self.service, self.caller, own).await?
-            {
-                self.service.rollback(self.caller, own).await.ok();
-                (keyed.is_committed, keyed.has_effects) = (true, true);
-                token = Some(committed);
+            keyed.pending_claim = (mode != TransactionMode::Read).then_some((keyed.position, own));
+            // A first attempt claims the transaction only before COMMIT or a later write, because most transactions do
+            // not end in the request that began them.
+            if keyed.attempt != Attempt::First {
+                let committed = keyed.claim_transaction(self.service, self.caller).await?;
+                self.state.is_aborted = committed.is_none() && keyed.attempt == Attempt::Resolve;
+                if committed.is_some() || self.state.is_aborted {
+                    self.service.rollback(self.caller, own).await.ok();
+                }
+                token = committed.or(token);
             }
         }
         self.state.transaction = token;
@@ -387,7 +416,7 @@ impl<'r> Session<'r> {
         if self.state.is_aborted {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
-        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) {
+        if self.has_claim(Claim::Committed) {
             return Ok(committed_earlier());
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
@@ -415,7 +444,7 @@ impl<'r> Session<'r> {
             if keyed.attempt == Attempt::First {
                 return Err(keyed.stop_diverged());
             }
-            (keyed.is_committed, keyed.has_effects) = (true, true);
+            (keyed.claim, keyed.has_effects) = (Claim::Committed, true);
             return Ok(committed_earlier());
         }
         let served = ran.inspect_err(|error| match error.kind() {
@@ -440,16 +469,17 @@ impl<'r> Session<'r> {
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
-        if let Some(keyed) = self.keyed.as_mut().filter(|_| !self.state.is_aborted) {
-            if keyed.is_committed {
-                self.state.set_transaction(None);
-                return Ok(succeeded(0, None));
-            }
+        if self.has_claim(Claim::Committed) {
+            self.state.set_transaction(None);
+            return Ok(succeeded(0, None));
+        }
+        let is_aborted = self.state.is_aborted || self.has_claim(Claim::Denied);
+        if let Some(keyed) = self.keyed.as_mut().filter(|_| !is_aborted) {
             // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
-            keyed.claim_transaction(self.service, self.caller, token).await?;
+            keyed.claim_transaction(self.service, self.caller).await?;
             keyed.has_effects = true;
         }
-        let committed = if self.state.is_aborted {
+        let committed = if is_aborted {
             self.close().await;
             Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
         } else if self.state.has_temp_table && !self.is_last_request {

@@ -99,16 +99,21 @@ async fn a_transaction_within_one_request_commits_once() {
 #[tokio::test]
 async fn a_late_attempt_cannot_apply_a_write_that_the_client_saw_skipped() {
     let server = start_server().await;
+    // A read inside a transaction is not logged, so the attempts can take different branches.
     let steps = [
+        batch_step("BEGIN", Value::Null),
         batch_step("SELECT * FROM later", Value::Null),
-        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 0 })),
+        batch_step("ROLLBACK", Value::Null),
+        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 1 })),
     ];
     let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
     let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
     let results = &response["results"][0]["response"]["result"]["step_results"];
-    assert_eq!(*results, json!([null, null]), "{response}");
+    assert!(results[2].is_object() && results[3].is_null(), "{response}");
     execute_sql(&server, "CREATE TABLE later(a)", json!([])).await;
-    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 422);
+    for attempt in ["first", "resend"] {
+        assert_eq!(send_pipeline(&server, "a", attempt, &body).await.0, 422);
+    }
     assert_eq!(read_values(&server).await, "");
     // In the opposite order, the resend must not report that the write was skipped.
     assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 200);
@@ -157,11 +162,15 @@ async fn resolving_a_request_executes_nothing() {
     let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
     let first = send_pipeline(&server, "applied", "first", &body).await;
     assert_eq!(send_pipeline(&server, "applied", "resolve", &body).await, first);
-    let (status, response) = send_pipeline(&server, "lost", "resolve", &body).await;
-    assert_eq!((status, &response["code"]), (422, &json!("SQLITE_INTERRUPT")));
-    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
     let query = json!({ "requests": [execute("SELECT 1")] });
-    assert_eq!(send_pipeline(&server, "read", "resolve", &query).await.0, 422);
+    for (key, body) in [("lost", &body), ("lost", &body), ("read", &query)] {
+        let (_, response) = send_pipeline(&server, key, "resolve", body).await;
+        assert_eq!(
+            response["results"][0]["error"]["code"], "SQLITE_INTERRUPT",
+            "{response}"
+        );
+    }
+    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
     assert_eq!(read_values(&server).await, "1");
 }
 
@@ -222,4 +231,101 @@ async fn a_resent_batch_reports_its_true_outcome_if_its_results_were_too_large_t
         }
         assert_eq!(read_values(&server).await, values);
     }
+}
+
+#[tokio::test]
+async fn resolving_a_partly_applied_request_reports_the_outcome_of_each_statement() {
+    let server = start_server().await;
+    // Step 2 fails only when the request is resolved. The first attempt therefore ends early, as if its node had failed.
+    let if_resolving = |sql| batch_step(sql, json!({ "type": "error", "step": 2 }));
+    let steps = [
+        batch_step("INSERT INTO t VALUES(1)", Value::Null),
+        batch_step("BEGIN READONLY", Value::Null),
+        batch_step("SELECT 1", Value::Null),
+        batch_step("ROLLBACK", Value::Null),
+        if_resolving("INSERT INTO t VALUES(2)"),
+        if_resolving("BEGIN"),
+        if_resolving("INSERT INTO t VALUES(3)"),
+        if_resolving("COMMIT"),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 200);
+    for _ in 0..2 {
+        let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
+        let result = &response["results"][0]["response"]["result"];
+        assert_eq!(result["step_results"][0]["affected_row_count"], 1, "{response}");
+        let codes = [4, 6, 7].map(|step| result["step_errors"][step]["code"].as_str().unwrap());
+        assert_eq!(
+            codes,
+            ["SQLITE_INTERRUPT", "TRANSACTION_TIMEOUT", "TRANSACTION_TIMEOUT"]
+        );
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_read_that_guards_a_write_has_the_same_result_in_every_attempt() {
+    let server = start_server().await;
+    let script = ["SELECT count(*) FROM old", "DROP TABLE old", "INSERT INTO t VALUES(1)"];
+    let steps = [
+        batch_step(script[0], Value::Null),
+        batch_step(script[1], json!({ "type": "ok", "step": 0 })),
+        batch_step(script[2], json!({ "type": "ok", "step": 1 })),
+    ];
+    for (key, request) in [
+        ("batch", json!({ "type": "batch", "batch": { "steps": steps } })),
+        ("sequence", json!({ "type": "sequence", "sql": script.join(";") })),
+    ] {
+        execute_sql(&server, "CREATE TABLE old(a)", json!([])).await;
+        let body = json!({ "requests": [request] });
+        let first = send_pipeline(&server, key, "first", &body).await;
+        for attempt in ["resend", "resolve"] {
+            assert_eq!(send_pipeline(&server, key, attempt, &body).await, first, "{key}");
+        }
+    }
+    assert_eq!(read_values(&server).await, "1,1");
+}
+
+#[tokio::test]
+async fn a_write_after_a_rollback_is_resent() {
+    let server = start_server().await;
+    let script = "BEGIN; INSERT INTO t VALUES(0); ROLLBACK; BEGIN; ROLLBACK; INSERT INTO t VALUES(1); BEGIN";
+    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
+    let mut baton = Value::Null;
+    for attempt in ["first", "resend", "resend"] {
+        let (status, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(status, 200, "{response}");
+        assert_eq!(result_types(&response), ["ok"], "{response}");
+        baton = response["baton"].clone();
+    }
+    post_pipeline(
+        &server,
+        &baton,
+        json!(["INSERT INTO t VALUES(2)", "COMMIT"].map(execute)),
+    )
+    .await;
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn a_resend_cannot_commit_a_transaction_that_an_earlier_attempt_rolled_back() {
+    let server = start_server().await;
+    let steps = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO later VALUES(1)", Value::Null),
+        batch_step("COMMIT", json!({ "type": "ok", "step": 1 })),
+        batch_step(
+            "ROLLBACK",
+            json!({ "type": "not", "cond": { "type": "ok", "step": 2 } }),
+        ),
+        batch_step("CREATE TABLE later(a)", json!({ "type": "ok", "step": 3 })),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    for attempt in ["first", "resend"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        let results = &response["results"][0]["response"]["result"]["step_results"];
+        assert!(results[2].is_null() && results[4].is_object(), "{response}");
+    }
+    let rows = execute_sql(&server, "SELECT * FROM later", json!([])).await;
+    assert_eq!(rows["rows"], json!([]));
 }
