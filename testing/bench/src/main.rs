@@ -1,99 +1,79 @@
-//! Benchmarks Quorlite against baselines measured on the same machine.
+//! The compiled parts of `tests/performance/benchmark`, which starts the servers and reports the results.
 //!
-//! Absolute numbers depend mostly on the hardware, so each scenario is compared with a baseline: the raw disk, raw
-//! SQLite, or a minimal ("bare") server that does only the unavoidable work. For example, durable writes are compared
-//! with a server that only appends, fsyncs and inserts.
-//!
-//! * Without a subcommand, the program produces the tables in docs/concepts/performance.md.
-//! * `serve` runs a baseline server. The runner starts each one as a separate process, like `quorlited`.
-//! * `transactions` benchmarks interactive transactions against a running node.
+//! Absolute numbers depend mostly on the hardware, so Quorlite is compared with other systems on the same machine. This
+//! program provides the load generator that drives all of them, a proxy that adds network delay, and the baselines: the
+//! disk, plain SQLite, and minimal ("bare") servers that do only the unavoidable work.
 
 mod baselines;
-mod options;
-mod runner;
+mod delay;
+mod load;
 mod servers;
-mod transactions;
-mod values;
 
+use std::io::Write as _;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 
-use crate::options::{RunnerOptions, parse_seconds};
-
-/// Benchmark Quorlite against baselines. Writes the results to stdout as Markdown, and progress messages to stderr.
+/// Tools for tests/performance/benchmark. To run the benchmark, use that command instead.
 #[derive(Parser)]
-#[command(
-    name = "quorlite-bench",
-    args_conflicts_with_subcommands = true,
-    args_override_self = true
-)]
-struct CommandLine {
-    #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    runner: RunnerOptions,
-}
-
-#[derive(Subcommand)]
+#[command(name = "quorlite-bench")]
 enum Command {
-    /// Run a baseline server.
-    #[command(subcommand)]
-    Serve(Server),
-    /// Benchmark interactive transactions against a running node.
-    Transactions {
-        address: String,
-        mode: String,
-        clients: u64,
-        #[arg(value_parser = parse_seconds)]
+    /// Generate load, and print the throughput and latency of each group of clients as JSON.
+    Load(load::LoadOptions),
+    /// Measure the disk and plain SQLite with new files in DIR, and print the operations per second as JSON.
+    Baselines {
+        dir: PathBuf,
+        #[arg(value_parser = load::parse_seconds)]
         seconds: Duration,
     },
+    /// Run a server on a free port, and print its address.
+    #[command(subcommand)]
+    Serve(Server),
 }
 
 #[derive(Subcommand)]
 enum Server {
-    Noop,
-    Read {
-        dir: PathBuf,
-    },
-    Write {
-        dir: PathBuf,
-    },
-    Apart {
-        dir: PathBuf,
-    },
-    Follower {
-        dir: PathBuf,
-    },
+    /// A bare server for point reads.
+    Read { dir: PathBuf },
+    /// A bare server for durable writes.
+    Write { dir: PathBuf },
+    /// A follower of the replicated server.
+    Follower { dir: PathBuf },
+    /// A bare server for durable writes that also waits for one of two followers.
     Replicated {
         dir: PathBuf,
         first_follower: String,
         second_follower: String,
     },
+    /// A TCP proxy to TARGET that delays the data in each direction by SECONDS.
+    Delay {
+        target: SocketAddr,
+        #[arg(value_parser = load::parse_seconds)]
+        seconds: Duration,
+    },
 }
 
 fn main() -> anyhow::Result<()> {
-    let command_line = CommandLine::parse();
-    match command_line.command {
-        None => runner::run(&command_line.runner),
-        Some(Command::Transactions {
-            address,
-            mode,
-            clients,
-            seconds,
-        }) => transactions::run(&address, &mode, clients, seconds),
-        Some(Command::Serve(server)) => match server {
-            Server::Noop => servers::noop::run(),
-            Server::Read { dir } => servers::read::run(&dir),
-            Server::Write { dir } => servers::write::run(&dir),
-            Server::Apart { dir } => servers::disk_thread::run(&dir),
-            Server::Follower { dir } => servers::replicated::run_follower(&dir),
-            Server::Replicated {
-                dir,
-                first_follower,
-                second_follower,
-            } => servers::replicated::run(&dir, [&first_follower, &second_follower]),
-        },
+    let report = match Command::parse() {
+        Command::Load(options) => load::run(&options)?,
+        Command::Baselines { dir, seconds } => baselines::measure_all(&dir, seconds)?,
+        Command::Serve(server) => return serve(server),
+    };
+    Ok(writeln!(std::io::stdout(), "{report}")?)
+}
+
+fn serve(server: Server) -> anyhow::Result<()> {
+    match server {
+        Server::Read { dir } => servers::read::run(&dir),
+        Server::Write { dir } => servers::write::run(&dir),
+        Server::Follower { dir } => servers::replicated::run_follower(&dir),
+        Server::Replicated {
+            dir,
+            first_follower,
+            second_follower,
+        } => servers::replicated::run(&dir, [&first_follower, &second_follower]),
+        Server::Delay { target, seconds } => delay::run(target, seconds),
     }
 }

@@ -3,8 +3,6 @@
 //!
 //! Do not change what these servers do, because Quorlite's performance is measured relative to them.
 
-pub mod disk_thread;
-pub mod noop;
 pub mod read;
 pub mod replicated;
 pub mod write;

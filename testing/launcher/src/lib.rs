@@ -1,4 +1,4 @@
-//! Starts and stops `quorlited` processes for integration tests, fault injection and benchmarks.
+//! Starts and stops `quorlited` processes for integration tests and fault injection.
 //!
 //! A [`ServerProcess`] is killed when it is dropped, so a failed test leaves no server running. The system tests that
 //! are written in Python use `tests/lib/cluster.py` instead.
@@ -22,7 +22,6 @@ pub use ports::{Addresses, free_port};
 /// Timeout for every wait. It is longer than any startup or election takes, even on a heavily loaded machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The interval is short because benchmarks measure a node's startup time by polling.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const LOG_TAIL_LINES: usize = 5;

@@ -50,7 +50,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("quorlite", &["client", "command", "sql", "run"]),
     ("fake-bucket", &[]),
     ("launcher", &[]),
-    ("bench", &["sqlite", "launcher"]),
+    ("bench", &["sqlite"]),
     ("checkers", &["command"]),
     ("chaos", &["command", "checkers", "launcher"]),
     (

@@ -36,8 +36,7 @@ impl Handler for ReadHandler {
 /// Creates and fills a database in `dir` and serves requests until the process exits.
 pub fn run(dir: &Path) -> anyhow::Result<()> {
     serve(|| {
-        let db = sqlite::open(&dir.join("read.db"))?;
-        sqlite::fill_read_table(&db)?;
+        let db = sqlite::create_read_database(&dir.join("read.db"))?;
         Ok(ReadHandler { db })
     })
 }

@@ -20,12 +20,12 @@ use crate::baselines::{disk, sqlite};
 
 const LOG_FILE_BYTES: u64 = 64 * 1024 * 1024;
 /// The response to a successful write.
-pub(super) const INSERT_RESPONSE: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}]}"#;
+const INSERT_RESPONSE: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}]}"#;
 
 /// A value to insert, and the channel that notifies the request handler once the value is stored.
 pub(super) struct PendingInsert {
     pub(super) value: Bytes,
-    pub(super) done: oneshot::Sender<()>,
+    done: oneshot::Sender<()>,
 }
 
 /// The pending writes and counters. The request handlers share them with the flusher task, which stores each batch.
@@ -66,7 +66,9 @@ pub(super) struct WriteHandler(pub(super) Rc<InsertQueue>);
 impl Handler for WriteHandler {
     async fn handle(&self, path: &str, body: Bytes) -> anyhow::Result<Bytes> {
         if path != "/db/execute" {
-            return Ok(encode_counters(self.0.rows.get(), self.0.fsyncs.get()));
+            // The benchmark compares the row count with the number of acknowledged writes.
+            let (rows, flushes) = (self.0.rows.get(), self.0.fsyncs.get());
+            return Ok(format!(r#"{{"rows":{rows},"flushes":{flushes}}}"#).into());
         }
         let (done, stored) = oneshot::channel();
         self.0.pending.borrow_mut().push(PendingInsert { value: body, done });
@@ -74,11 +76,6 @@ impl Handler for WriteHandler {
         stored.await.context("the flusher task exited")?;
         Ok(Bytes::from_static(INSERT_RESPONSE))
     }
-}
-
-/// Encodes the row and fsync counters as JSON. The benchmark runner reads the fsync count to compute fsyncs per row.
-pub(super) fn encode_counters(rows: u64, flushes: u64) -> Bytes {
-    format!(r#"{{"rows":{rows},"flushes":{flushes}}}"#).into()
 }
 
 /// The log and the database.
@@ -92,8 +89,7 @@ pub(super) struct Storage {
 impl Storage {
     /// Creates the log and the database in `dir`.
     pub(super) fn create(dir: &Path) -> anyhow::Result<Storage> {
-        let db = sqlite::open(&dir.join("write.db"))?;
-        db.execute_batch("CREATE TABLE bench_write (k INTEGER PRIMARY KEY, v TEXT NOT NULL)")?;
+        let db = sqlite::create_write_database(&dir.join("write.db"))?;
         let log = disk::create_zero_filled(&dir.join("log"), LOG_FILE_BYTES)?;
         Ok(Storage {
             log,
@@ -104,7 +100,7 @@ impl Storage {
     }
 
     /// Stores a batch with one append, one fsync and one transaction.
-    pub(super) fn store_batch(&mut self, batch: &[PendingInsert]) -> anyhow::Result<()> {
+    fn store_batch(&mut self, batch: &[PendingInsert]) -> anyhow::Result<()> {
         let mut records = std::mem::take(&mut self.records);
         encode_records(batch, &mut records);
         self.append_and_sync(&records)?;
@@ -125,13 +121,7 @@ impl Storage {
 
     /// Inserts values in one transaction.
     pub(super) fn insert_values<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) -> anyhow::Result<()> {
-        self.db.prepare_cached("BEGIN IMMEDIATE")?.execute([])?;
-        let mut insert = self.db.prepare_cached("INSERT INTO bench_write(v) VALUES(?)")?;
-        for value in values {
-            insert.execute([std::str::from_utf8(value)?])?;
-        }
-        self.db.prepare_cached("COMMIT")?.execute([])?;
-        Ok(())
+        sqlite::insert_values(&self.db, values)
     }
 }
 

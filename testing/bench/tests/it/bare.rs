@@ -2,36 +2,30 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use rusqlite::Connection;
 
-/// A baseline server that is killed when dropped.
-struct BaselineServer {
+/// A `quorlite-bench serve` process that is killed when dropped.
+pub struct BenchServer {
     child: Child,
-    address: String,
+    pub address: String,
 }
 
-impl BaselineServer {
-    fn start(name: &str, dir: Option<&Path>) -> BaselineServer {
+impl BenchServer {
+    pub fn start(args: &[&str]) -> BenchServer {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
-        let mut child = command
-            .args(["serve", name])
-            .args(dir)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut child = command.arg("serve").args(args).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap())
             .read_line(&mut line)
             .unwrap();
         let address = line.trim().strip_prefix("listening ").unwrap().to_owned();
-        BaselineServer { child, address }
+        BenchServer { child, address }
     }
 
     /// Sends a POST request and returns the response's status line and body.
-    fn post(&self, path: &str, body: &str) -> (String, String) {
+    pub fn post(&self, path: &str, body: &str) -> (String, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let length = body.len();
         write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
@@ -42,7 +36,7 @@ impl BaselineServer {
     }
 }
 
-impl Drop for BaselineServer {
+impl Drop for BenchServer {
     fn drop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -52,7 +46,7 @@ impl Drop for BaselineServer {
 #[test]
 fn acknowledged_write_is_in_the_log_and_the_database() {
     let dir = tempfile::tempdir().unwrap();
-    let server = BaselineServer::start("write", Some(dir.path()));
+    let server = BenchServer::start(&["write", dir.path().to_str().unwrap()]);
     for row in 1..=3 {
         let body = format!(r#"[["INSERT",{row},"some text"]]"#);
         let (status, response) = server.post("/db/execute", &body);
@@ -77,23 +71,14 @@ fn acknowledged_write_is_in_the_log_and_the_database() {
 #[test]
 fn read_server_returns_the_value_for_the_requested_key() {
     let dir = tempfile::tempdir().unwrap();
-    let server = BaselineServer::start("read", Some(dir.path()));
+    let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
     let (status, response) = server.post("/db/query?level=none", r#"[["SELECT v FROM bench_read WHERE k=?",1]]"#);
     assert!(status.contains("200"), "{status}");
-    let value = r#""values":[["1cc52098ced2a0192cea8ea9b59e7faf75c82a73"]]"#;
+    let value = r#""values":[["0000000000000000000000000000000000000001"]]"#;
     assert!(response.contains(value), "{response}");
     let (_, response) = server.post("/db/query", r#"["SELECT v FROM bench_read WHERE k=10001"]"#);
     assert!(
         !response.contains("values"),
         "a missing key must return no rows: {response}"
-    );
-}
-
-#[test]
-fn noop_server_returns_a_valid_queued_write_response() {
-    let (status, response) = BaselineServer::start("noop", None).post("/db/execute?queue", "[]");
-    assert!(
-        status.contains("200") && response.contains("sequence_number"),
-        "{status} {response}"
     );
 }

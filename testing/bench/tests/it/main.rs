@@ -1,6 +1,6 @@
-//! Tests the `quorlite-bench` binary: the behavior of the baseline servers, and how the runner handles failing servers.
+//! Tests the `quorlite-bench` binary: the bare servers, the load generator and the delaying proxy.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test reports failure")]
 
 mod bare;
-mod runner;
+mod load;

@@ -4,7 +4,6 @@ use super::super::*;
 
 #[test]
 fn value_for_key_matches_known_values() {
-    // The baseline read server in `quorlite-bench` computes the same values. Change both together.
     assert_eq!(
         std::str::from_utf8(&value_for_key(1)).unwrap(),
         "1cc52098ced2a0192cea8ea9b59e7faf75c82a73"

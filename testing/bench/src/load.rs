@@ -1,0 +1,144 @@
+//! The load generator for all systems in the benchmark.
+//!
+//! The generator shares its CPUs with the servers, so its own cost affects the results. To keep that cost low and equal
+//! for all systems, one thread drives every client, and writes HTTP and PostgreSQL messages directly to the sockets.
+//! Each client has one connection, and starts its next operation as soon as the previous operation completes.
+
+mod client;
+mod http;
+mod postgres;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, anyhow};
+use clap::ValueEnum as _;
+use serde_json::{Value, json};
+
+use self::client::{LoadClient, Protocol, Workload};
+
+/// Command-line options of the load generator.
+#[derive(clap::Args)]
+pub struct LoadOptions {
+    /// The server's address, as HOST:PORT.
+    address: String,
+    /// Groups of clients that run concurrently, e.g. write:8 read:64.
+    #[arg(required = true, value_name = "WORKLOAD:CLIENTS", value_parser = parse_group)]
+    groups: Vec<(Workload, u16)>,
+    /// The protocol that the server speaks.
+    #[arg(long, value_enum, default_value = "http")]
+    protocol: Protocol,
+    /// Duration of the measurement.
+    #[arg(long, default_value = "1", value_parser = parse_seconds)]
+    seconds: Duration,
+    /// Seconds of load before the measurement.
+    #[arg(long, default_value = "0.3", value_parser = parse_seconds)]
+    warmup: Duration,
+}
+
+/// Parses a number of seconds, e.g. `0.25`.
+pub fn parse_seconds(text: &str) -> anyhow::Result<Duration> {
+    Ok(Duration::try_from_secs_f64(text.parse()?)?)
+}
+
+fn parse_group(text: &str) -> anyhow::Result<(Workload, u16)> {
+    let (workload, clients) = text.split_once(':').context("expected WORKLOAD:CLIENTS")?;
+    let workload = Workload::from_str(workload, false).map_err(|error| anyhow!(error))?;
+    Ok((workload, clients.parse::<std::num::NonZeroU16>()?.get()))
+}
+
+/// The measurements of one group of clients.
+struct GroupRecorder {
+    start: Instant,
+    end: Instant,
+    /// Latencies of the operations that completed between `start` and `end`, including their retries.
+    latencies: Vec<Duration>,
+    /// Number of all completed operations, including those outside the measurement.
+    completed: u64,
+    retries: u64,
+}
+
+impl GroupRecorder {
+    fn record(&mut self, started_at: Instant, completed_at: Instant) {
+        self.completed += 1;
+        // A short measurement of a slow server is extended until it contains one operation.
+        if self.latencies.is_empty() {
+            self.end = self.end.max(completed_at);
+        }
+        if (self.start..=self.end).contains(&completed_at) {
+            self.latencies.push(completed_at - started_at);
+        }
+    }
+
+    fn report(&mut self) -> Value {
+        self.latencies.sort_unstable();
+        let count = self.latencies.len();
+        let percentile_ms = |per_mille: usize| self.latencies[count * per_mille / 1000].as_secs_f64() * 1e3;
+        json!({
+            "per_s": count as f64 / (self.end - self.start).as_secs_f64(),
+            "p50_ms": percentile_ms(500),
+            "p99_ms": percentile_ms(990),
+            "p999_ms": percentile_ms(999),
+            "completed": self.completed,
+            "retries": self.retries,
+        })
+    }
+}
+
+/// Runs the load, and returns a JSON array with one report per group of clients.
+///
+/// # Errors
+///
+/// Fails at the first error or incorrect result, except for transaction conflicts, which are retried.
+pub fn run(options: &LoadOptions) -> anyhow::Result<Value> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    tokio::task::LocalSet::new().block_on(&runtime, run_groups(options))
+}
+
+async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
+    // Connect first, because PostgreSQL takes milliseconds to start a process for each connection.
+    let mut clients = Vec::new();
+    for (group, &(workload, count)) in options.groups.iter().enumerate() {
+        for _ in 0..count {
+            let client = LoadClient::connect(&options.address, options.protocol, workload).await;
+            let client = client.with_context(|| format!("could not connect to {}", options.address))?;
+            clients.push((group, client));
+        }
+    }
+    let start = Instant::now() + options.warmup;
+    let end = start + options.seconds;
+    let recorders = Vec::from_iter(options.groups.iter().map(|_| {
+        Rc::new(RefCell::new(GroupRecorder {
+            start,
+            end,
+            latencies: Vec::new(),
+            completed: 0,
+            retries: 0,
+        }))
+    }));
+    let mut running = tokio::task::JoinSet::new();
+    for (group, client) in clients {
+        running.spawn_local(run_client(client, Rc::clone(&recorders[group]), end));
+    }
+    while let Some(outcome) = running.join_next().await {
+        outcome??;
+    }
+    Ok(Value::from_iter(
+        recorders.iter().map(|recorder| recorder.borrow_mut().report()),
+    ))
+}
+
+async fn run_client(mut client: LoadClient, recorder: Rc<RefCell<GroupRecorder>>, end: Instant) -> anyhow::Result<()> {
+    loop {
+        let started_at = Instant::now();
+        let retries = client.run_operation().await?;
+        let completed_at = Instant::now();
+        let mut recorder = recorder.borrow_mut();
+        recorder.record(started_at, completed_at);
+        recorder.retries += retries;
+        if completed_at >= end {
+            return Ok(());
+        }
+    }
+}

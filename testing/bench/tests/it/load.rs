@@ -1,0 +1,59 @@
+//! Tests the load generator against the bare servers, directly and through the delaying proxy.
+
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+use crate::bare::BenchServer;
+
+fn run_load(server: &BenchServer, group: &str) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
+    command.args(["load", &server.address, group, "--seconds", "0.05", "--warmup", "0.01"]);
+    command.output().unwrap()
+}
+
+fn measure(server: &BenchServer, group: &str) -> Value {
+    let output = run_load(server, group);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice::<Value>(&output.stdout).unwrap()[0].take()
+}
+
+#[test]
+fn completed_writes_equal_the_stored_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = BenchServer::start(&["write", dir.path().to_str().unwrap()]);
+    let report = measure(&server, "write:4");
+    let counters: Value = serde_json::from_str(&server.post("/status", "").1).unwrap();
+    assert_eq!(report["completed"], counters["rows"]);
+    assert!(report["per_s"].as_f64().unwrap() > 0.0, "{report}");
+}
+
+#[test]
+fn incorrect_response_fails_the_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
+    let db = rusqlite::Connection::open(dir.path().join("read.db")).unwrap();
+    db.execute_batch("UPDATE bench_read SET v = printf('%040d', k + 1)")
+        .unwrap();
+    for (group, message) in [
+        ("read:1", "incorrect result for key"),
+        ("write:1", "could not insert"),
+        ("transfer:1", "statement failed"),
+    ] {
+        let output = run_load(&server, group);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && stderr.contains(message),
+            "{group}: {stderr}"
+        );
+    }
+}
+
+#[test]
+fn proxy_delays_both_directions() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
+    let proxy = BenchServer::start(&["delay", &server.address, "0.05"]);
+    let report = measure(&proxy, "read:2");
+    assert!(report["p50_ms"].as_f64().unwrap() >= 100.0, "{report}");
+}

@@ -1,0 +1,242 @@
+"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, PostgreSQL, and the bare servers.
+
+Each system starts with the same tables, and is driven by the same load generator, `quorlite-bench load`.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import pwd
+import shutil
+import signal
+import subprocess
+
+from cluster import Cluster, Connection, Failed, Violation, check, die_with_parent, free_ports, output, wait_for
+
+# These constants must match the load generator in testing/bench.
+READ_ROWS = 10_000
+ACCOUNTS = 100_000
+ROWS_PER_OPERATION = {"write": 1, "bulk": 1_000}
+
+BALANCE = 1_000
+# How much longer than planned a run may take before the server is considered stuck.
+OVERRUN_S_MAX = 120
+
+
+def run_tool(tool, *args, seconds):
+    """Runs `quorlite-bench` for about `seconds`, and returns its JSON report."""
+    line = [str(word) for word in (tool, *args)]
+    try:
+        done = subprocess.run(line, capture_output=True, text=True, timeout=seconds + OVERRUN_S_MAX)
+    except subprocess.TimeoutExpired:
+        raise Failed(f"{' '.join(line)} timed out") from None
+    check(done.returncode == 0, f"{' '.join(line)} failed: {done.stderr.strip()[:1000]}")
+    return json.loads(done.stdout)
+
+
+class System(contextlib.ExitStack):
+    """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
+
+    A subclass implements `start(nodes)`, `address(workload)` and `count_rows()`.
+    """
+
+    protocol = "http"
+
+    def __init__(self, tool, directory, delay_ms):
+        super().__init__()
+        self.tool, self.directory, self.delay_ms = tool, directory, delay_ms
+        self.acknowledged_rows = 0
+        directory.mkdir()
+        self.callback(shutil.rmtree, directory, ignore_errors=True)
+
+    def serve(self, *args):
+        """Starts `quorlite-bench serve`, and returns the address on which it listens."""
+        process = self.enter_context(subprocess.Popen([self.tool, "serve", *map(str, args)], stdin=subprocess.DEVNULL,
+                                                      stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent))
+        self.callback(process.kill)
+        line = process.stdout.readline()
+        check(line.startswith("listening "), f"could not start quorlite-bench serve {args[0]}")
+        return line.split()[1]
+
+    def delayed(self, address):
+        """Returns the address through which other nodes reach `address`."""
+        return self.serve("delay", address, self.delay_ms / 1e3) if self.delay_ms else address
+
+    def measure(self, groups, seconds):
+        """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
+        reports = run_tool(self.tool, "load", self.address(groups[0][0]), *(f"{workload}:{clients}" for workload, clients in groups),
+                           "--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.3, seconds), seconds=seconds)
+        for (workload, _), report in zip(groups, reports):
+            self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
+            report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)
+        self.wait_idle()
+        return reports
+
+    def wait_idle(self):
+        """Waits for replicas to catch up, so that they do not take CPU time from the next system's run."""
+
+    def verify(self):
+        rows = self.count_rows()
+        check(rows == self.acknowledged_rows, f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist", Violation)
+
+
+class SqlSystem(System):
+    """A system that executes arbitrary SQL. A subclass also implements `execute(sql)` and `query_integer(sql)`."""
+
+    def create_tables(self, generated_key, padded_key):
+        """Creates the tables. The arguments are the SQL for the two things that differ between the dialects."""
+        numbers = "WITH RECURSIVE number(k) AS (SELECT 1 UNION ALL SELECT k + 1 FROM number WHERE k < {})".format
+        self.execute(f"CREATE TABLE bench_write (k {generated_key} PRIMARY KEY, v TEXT NOT NULL)")
+        self.execute("CREATE TABLE bench_read (k INTEGER PRIMARY KEY, v TEXT NOT NULL)")
+        self.execute(f"INSERT INTO bench_read {numbers(READ_ROWS)} SELECT k, {padded_key} FROM number")
+        self.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
+        self.execute(f"INSERT INTO account {numbers(ACCOUNTS)} SELECT k, {BALANCE} FROM number")
+
+    def count_rows(self):
+        return self.query_integer("SELECT count(*) FROM bench_write")
+
+    def verify(self):
+        super().verify()
+        total = self.query_integer("SELECT sum(balance) FROM account")
+        check(total == ACCOUNTS * BALANCE, f"the total balance changed to {total}", Violation)
+
+
+class RaftCluster(SqlSystem):
+    """Nodes of `quorlited` or `rqlited`. Uses only the flags and endpoints that the two have in common."""
+
+    def __init__(self, binary, *args):
+        super().__init__(*args)
+        self.binary = binary
+
+    def start(self, nodes):
+        self.cluster = Cluster(nodes, self.binary, directory=self.directory)
+        self.callback(self.cluster.kill_all)
+        if nodes > 1:
+            advertised = [self.delayed(node.raft_addr) for node in self.cluster.nodes]
+            for node, address in zip(self.cluster.nodes, advertised):
+                node.flags = ["-raft-adv-addr", address, "-bootstrap-expect", nodes, "-join", ",".join(advertised)]
+        self.cluster.start(timeout_s=60)
+        self.create_tables("INTEGER", "printf('%040d', k)")
+        self.wait_idle()
+
+    def address(self, _workload):
+        return f"127.0.0.1:{self.cluster.leader().http_port}"
+
+    def execute(self, sql):
+        self.cluster.leader().execute(sql)
+
+    def query_integer(self, sql):
+        return self.cluster.leader().query(sql, "strong")[0][0]
+
+    def wait_idle(self):
+        wait_for(lambda: len({node.applied() for node in self.cluster.nodes}) == 1, "the followers to catch up")
+
+
+class PostgresInstallation:
+    """PostgreSQL's programs, and an empty data directory of which each server gets a copy."""
+
+    def __init__(self, programs, directory):
+        if programs is None:
+            found = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: float(path.parts[-3]))
+            check(found, "PostgreSQL is not installed; run apt-get install postgresql, or set --postgres-dir")
+            programs = found[-1].parent
+        self.programs = programs.resolve()
+        for name in ("postgres", "initdb", "psql"):
+            check((self.programs / name).exists(), f"{self.programs} does not contain {name}; set --postgres-dir")
+        # PostgreSQL refuses to run as root.
+        self.owner = {}
+        if os.geteuid() == 0:
+            user = pwd.getpwnam("nobody")
+            self.owner = {"user": user.pw_uid, "group": user.pw_gid}
+            directory.chmod(0o755)
+        self.version = output(self.programs / "postgres", "--version").split()[2]
+        self.template = directory / "postgres-template"
+        self.template.mkdir()
+        self.take_ownership(self.template)
+        self.run(self.programs / "initdb", "-D", self.template, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale")
+
+    def take_ownership(self, path):
+        if self.owner:
+            shutil.chown(path, **self.owner)
+
+    def run(self, *args):
+        """Runs a program as the owner of the data directories, and returns its output."""
+        done = subprocess.run([str(word) for word in args], capture_output=True, text=True, cwd="/", **self.owner)
+        check(done.returncode == 0, f"{args[0]} failed: {done.stderr.strip()}")
+        return done.stdout.strip()
+
+
+class Postgres(SqlSystem):
+    """A primary, and a synchronous standby if there is more than one node. As in a Raft cluster of three, a commit then
+    waits for an fsync on two servers. All settings are the defaults, except for the connection limit.
+    """
+
+    protocol = "postgres"
+
+    def __init__(self, installation, *args):
+        super().__init__(*args)
+        self.installation = installation
+
+    def start(self, nodes):
+        self.installation.take_ownership(self.directory)
+        self.port, standby_port = free_ports(2)
+        if nodes == 1:
+            self.start_server("primary", self.port)
+        else:
+            self.start_server("primary", self.port, "synchronous_standby_names=*")
+            host, port = self.delayed(self.address(None)).split(":")
+            self.start_server("standby", standby_port, f"primary_conninfo=host={host} port={port} user=postgres")
+            wait_for(lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby")
+        self.create_tables("BIGSERIAL", "lpad(k::text, 40, '0')")
+        self.execute("VACUUM ANALYZE bench_read, account")
+
+    def start_server(self, name, port, *settings):
+        data, log = self.directory / name, self.directory / f"{name}.log"
+        self.installation.run("cp", "-a", self.installation.template, data)
+        if name == "standby":
+            (data / "standby.signal").touch()
+        settings = [f"port={port}", "listen_addresses=127.0.0.1", "unix_socket_directories=", "max_connections=300", *settings]
+        line = [self.installation.programs / "postgres", "-D", data, *(f"--{setting}" for setting in settings)]
+        with open(log, "wb") as file:
+            server = self.enter_context(subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=file, stderr=file, cwd="/",
+                                                         preexec_fn=die_with_parent, **self.installation.owner))
+        # An immediate shutdown, which also stops the server's child processes.
+        self.callback(server.send_signal, signal.SIGQUIT)
+
+        def is_ready():
+            check(server.poll() is None, f"the PostgreSQL {name} exited: {log.read_text().strip()[-600:]}")
+            return "ready to accept" in log.read_text()
+        wait_for(is_ready, f"the PostgreSQL {name}", timeout_s=60)
+
+    def address(self, _workload):
+        return f"127.0.0.1:{self.port}"
+
+    def execute(self, sql):
+        psql = self.installation.programs / "psql"
+        return self.installation.run(psql, "-h", "127.0.0.1", "-p", self.port, "-U", "postgres", "-X", "-At", "-c", sql)
+
+    def query_integer(self, sql):
+        return int(self.execute(sql))
+
+
+class BareServers(System):
+    """The minimal servers in testing/bench: one for reads, and one for writes with zero or two followers."""
+
+    def start(self, nodes):
+        self.reader = self.serve("read", self.directory)
+        if nodes == 1:
+            self.writer = self.serve("write", self.directory)
+            return
+        followers = []
+        for name in ("first", "second"):
+            (self.directory / name).mkdir()
+            followers.append(self.delayed(self.serve("follower", self.directory / name)))
+        self.writer = self.serve("replicated", self.directory, *followers)
+
+    def address(self, workload):
+        return self.writer if workload == "write" else self.reader
+
+    def count_rows(self):
+        with contextlib.closing(Connection(int(self.writer.split(":")[1]))) as connection:
+            return connection.request("GET", "/status").json()["rows"]
