@@ -15,7 +15,7 @@ use command::rows::RowEncoder;
 use memory::{OutputBuffer, Reservation, Share};
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
-use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
+use service::session::{COMMITTED_EARLIER_MESSAGE, KeyedRequest, Session, SessionState, SqlResponse};
 use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
 use sql::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
@@ -39,6 +39,8 @@ pub struct HranaStream<'r> {
     /// been a BEGIN, and the statements that follow a BEGIN must not run outside their transaction.
     rejection: Option<HranaError>,
     is_closed: bool,
+    /// Whether the stream is closed directly after the current request.
+    pub is_closed_next: bool,
     /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
     request_position: u64,
 }
@@ -92,6 +94,7 @@ impl<'r> HranaStream<'r> {
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
             is_closed: false,
+            is_closed_next: false,
             request_position: 0,
         }
     }
@@ -160,6 +163,7 @@ impl<'r> HranaStream<'r> {
     ) -> Result<(), HranaError> {
         self.request_position = self.request_position.wrapping_add(1 << 32);
         self.session.set_position(self.request_position);
+        self.session.set_precondition(false);
         // Many requests complete without waiting for anything, so let other tasks run now and then.
         coop::consume_budget().await;
         if self.rejection.is_none() {
@@ -200,7 +204,12 @@ impl<'r> HranaStream<'r> {
                 write_batch_result(&results, out);
             }
             StreamRequest::Sequence(text) => {
-                for statement in sql::split_statements(&into_text(text)?) {
+                let text = into_text(text)?;
+                // A sequence stops at its first error, so each of its writes depends on the reads before it.
+                let has_write = || sql::split_statements(&text).any(|each| is_write(&sql::classify(each)));
+                let is_precondition = self.session.keyed.is_some() && run_cpu_bound(text.len() as u64, has_write);
+                self.session.set_precondition(is_precondition);
+                for statement in sql::split_statements(&text) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
@@ -263,7 +272,9 @@ impl<'r> HranaStream<'r> {
         if !has_begin {
             self.run_one(ClassifiedStatement::new("BEGIN")).await?;
         }
-        for statement in group {
+        let count = group.len();
+        for (index, statement) in group.into_iter().enumerate() {
+            self.session.is_last_request = index + 1 == count;
             self.run_group(vec![statement], &mut results).await;
             if !results.is_ok(results.outcomes.len() - 1) {
                 return results.into_json();
@@ -284,17 +295,27 @@ impl<'r> HranaStream<'r> {
         let cost = batch_cost(&steps);
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
+        let last_conditional_write = steps.iter().rposition(|step| step.0.is_some() && is_write_step(step));
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
             self.session.set_position(self.request_position + index as u64);
+            self.session
+                .set_precondition(last_conditional_write.is_some_and(|last| index < last));
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 steps.next();
-                results.record_skipped();
+                match self.session.is_committed_by_earlier_attempt() {
+                    // The condition was evaluated without the real results, so the earlier attempt may have run the step.
+                    true => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", COMMITTED_EARLIER_MESSAGE)),
+                    false => results.record_skipped(),
+                }
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
-                self.run_atomic_block(block.collect(), results).await;
+                let block = block.collect();
+                self.session.is_last_request = self.is_closed_next && !steps.as_slice().iter().any(is_write_step);
+                self.run_atomic_block(block, results).await;
+                self.session.is_last_request = false;
             } else if let Some((_, statement)) = steps.next() {
                 match statement {
                     Ok(statement) => drop(self.run_group(vec![statement], results).await),
@@ -419,6 +440,18 @@ fn batch_cost(steps: &[BatchStep]) -> u64 {
 
 /// A batch step's condition, and its statement or the reason why the statement is invalid.
 type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
+
+fn is_write_step((_, statement): &ValidatedStep) -> bool {
+    statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
+}
+
+/// Returns whether a statement of this kind may change the database.
+fn is_write(kind: &StatementKind) -> bool {
+    matches!(
+        kind,
+        StatementKind::Insert | StatementKind::UpdateOrDelete | StatementKind::CreateTemp | StatementKind::Other
+    )
+}
 
 /// Returns how many of `steps` form a block that can run as one atomic request, if they start with such a block.
 /// `first_index` is the position of `steps[0]` in its batch. The block must have this form:

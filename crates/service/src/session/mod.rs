@@ -17,17 +17,18 @@
 //!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
 //!   be committed individually.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
-//! * A TEMP table never vanishes unnoticed. It lasts only until its transaction commits, whereas SQLite would keep it.
-//!   A script that copies a table to a TEMP table, commits, and then drops the original would lose both copies. CREATE
-//!   TEMP is therefore rejected outside a transaction, and so is the first write after a commit has dropped such a table.
+//! * A TEMP table never vanishes while its session continues. It lasts only until its transaction commits, whereas
+//!   SQLite would keep it, so a script that copies a table to a TEMP table and drops the original would lose both
+//!   copies. COMMIT therefore fails while a TEMP table exists. Outside a transaction, `sqlite::write` rolls back a
+//!   request that leaves a TEMP table behind.
 
 mod keyed;
 mod state;
 
 use command::error::{SQLITE_MISUSE, SqlError};
 use command::request::{
-    Cell, OutcomeKind, RequestKind, ResultSet, Row, Statement, StatementDescription, StatementResult, Value,
-    WriteCounters, WriteReply,
+    Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
+    StatementResult, Value, WriteCounters, WriteReply,
 };
 use sql::{BeginMode, Control, Setting, StatementKind};
 
@@ -36,19 +37,19 @@ use crate::sql::make_rejected_reply;
 use crate::transaction::{
     BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
 };
-use crate::{Caller, Error, FailureKind, OperationResponse, REPLY_NOT_KEPT, Served, Service, SqlRequest};
+use crate::{Caller, Error, FailureKind, OperationResponse, Served, Service, SqlRequest};
 
+use self::keyed::Claim;
 pub use self::keyed::{Attempt, KeyedRequest};
 pub use self::state::SessionState;
 
-const TEMP_NEEDS_TRANSACTION_MESSAGE: &str = "a TEMP object lasts only until the end of its transaction; run BEGIN before you create it, and COMMIT after \
-     its last use";
-const TEMP_TABLE_LOST_MESSAGE: &str = "statement not run because a TEMP table was dropped when its transaction ended; move COMMIT after the last use \
-     of the table, and drop the table before COMMIT; if you no longer need the table, retry the statement";
+const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists, because the table cannot outlast its transaction; move COMMIT after \
+     the last use of the table, and drop the table before COMMIT";
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
-const COMMITTED_EARLIER_MESSAGE: &str =
+/// The error message for the statements of a transaction that [`Session::is_committed_by_earlier_attempt`].
+pub const COMMITTED_EARLIER_MESSAGE: &str =
     "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
@@ -59,7 +60,8 @@ pub struct Session<'r> {
     caller: &'r Caller,
     /// The state to continue from in the client's next request.
     pub state: SessionState,
-    /// Whether the client sends no further requests, in which case it can use TEMP objects without BEGIN.
+    /// Whether the session runs no writes after the current call of [`Self::run`], which may then leave TEMP tables
+    /// behind.
     pub is_last_request: bool,
     /// If set, the request that is being handled can be resent without applying any of its writes twice.
     pub keyed: Option<Box<KeyedRequest>>,
@@ -97,6 +99,24 @@ impl<'r> Session<'r> {
         }
     }
 
+    /// States whether a later write of a [`KeyedRequest`] depends on the success of the next statements. Such a
+    /// statement goes through the log even if it only reads, so that it has the same result in every attempt.
+    pub fn set_precondition(&mut self, is_precondition: bool) {
+        if let Some(keyed) = &mut self.keyed {
+            keyed.is_precondition = is_precondition;
+        }
+    }
+
+    /// Returns whether an earlier attempt of a [`KeyedRequest`] has committed the open transaction. Its statements are
+    /// then not run again, and their results are unknown.
+    pub fn is_committed_by_earlier_attempt(&self) -> bool {
+        self.state.transaction.is_some() && self.has_claim(Claim::Committed)
+    }
+
+    fn has_claim(&self, claim: Claim) -> bool {
+        self.keyed.as_ref().is_some_and(|keyed| keyed.claim == claim)
+    }
+
     /// Ends a [`KeyedRequest`] that may have run several statements. Does nothing for other requests.
     ///
     /// # Errors
@@ -128,6 +148,9 @@ impl<'r> Session<'r> {
     ) -> Result<Served<SqlResponse>, Error> {
         if let Some(error) = self.keyed.as_ref().and_then(|keyed| keyed.stopped_by.clone()) {
             return Err(error);
+        }
+        if let Some(keyed) = self.keyed.as_mut().filter(|_| kind != RequestKind::Query) {
+            Box::pin(keyed.confirm_leader(self.service, self.caller)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
             self.send(kind, sql, encoder).await
@@ -245,7 +268,10 @@ impl<'r> Session<'r> {
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        sql.session = self.state.context;
+        sql.session = self.state.context.map(|context| SessionContext {
+            is_last_request: self.is_last_request,
+            ..context
+        });
         let served = match &mut self.keyed {
             Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
             None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
@@ -261,7 +287,7 @@ impl<'r> Session<'r> {
 
     /// Finds the statements that will change the session if they succeed. Fails if the session
     /// cannot run one of the statements.
-    fn find_changes(&mut self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
+    fn find_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
         if self.state.context.is_none() {
             return Ok(Vec::new());
         }
@@ -283,17 +309,9 @@ impl<'r> Session<'r> {
                 StatementKind::Control(Control::Savepoint(name)) if !self.state.has_room_for_savepoint(name) => {
                     return Err(SqlError::new(TOO_MANY_SAVEPOINTS_MESSAGE));
                 }
-                StatementKind::CreateTemp if !is_in_transaction && !self.is_last_request => {
-                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_NEEDS_TRANSACTION_MESSAGE));
-                }
                 // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
                 StatementKind::Set(Setting::ForeignKeys, _) if is_in_transaction => {}
                 StatementKind::Set(..) | StatementKind::Control(_) => changes.push((position, kind)),
-                StatementKind::Query | StatementKind::Get(_) | StatementKind::Timeout(_) => {}
-                _ if self.state.has_lost_temp_table => {
-                    self.state.has_lost_temp_table = false;
-                    return Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_LOST_MESSAGE));
-                }
                 _ => {}
             }
             Ok(())
@@ -304,29 +322,32 @@ impl<'r> Session<'r> {
 
     /// Updates the state after a request, with its counters and with those of its `changes` that succeeded.
     fn record_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
-        let results = match response {
-            SqlResponse::Reply(reply) if reply.error.as_ref().is_some_and(|error| error.code == REPLY_NOT_KEPT) => None,
-            SqlResponse::Reply(reply) => Some(&reply.outcomes),
+        let reply = match response {
+            SqlResponse::Reply(reply) => Some(reply),
             SqlResponse::Rows(_) => None,
         };
-        for (position, kind) in changes {
-            let is_success = |result: &StatementResult| result.error().is_none();
+        let summary = reply.and_then(|reply| reply.error.as_ref()?.summary.as_deref());
+        let has_succeeded = |position: usize| match (reply, summary) {
+            (_, Some(summary)) => summary.has_succeeded(position),
+            (Some(reply), None) => reply
+                .outcomes
+                .get(position)
+                .is_some_and(|result| result.error().is_none()),
+            (None, None) => true,
+        };
+        for (_, kind) in changes.into_iter().filter(|(position, _)| has_succeeded(*position)) {
             match kind {
-                _ if results.is_some_and(|results| !results.get(position).is_some_and(is_success)) => {}
                 StatementKind::Set(setting, is_on) => self.state.set(setting, is_on),
                 StatementKind::Control(control) => self.state.track_savepoint(control),
                 _ => {}
             }
         }
-        let (Some(context), Some(last)) = (&mut self.state.context, results.and_then(|results| results.last())) else {
-            return;
-        };
-        context.counters = last.counters.unwrap_or(context.counters);
-        match self.state.transaction {
-            // The statements of a transaction that an earlier attempt has committed are not run again.
-            Some(_) if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) => {}
-            Some(_) => self.state.has_temp_table = last.has_temp_table,
-            None => self.state.has_lost_temp_table |= last.has_temp_table,
+        let Some(context) = &mut self.state.context else { return };
+        let last = reply.and_then(|reply| reply.outcomes.last());
+        let counters = last.and_then(|last| last.counters).or_else(|| summary?.counters);
+        context.counters = counters.unwrap_or(context.counters);
+        if let Some(last) = last {
+            self.state.has_temp_table = last.has_temp_table && self.state.transaction.is_some();
         }
     }
 
@@ -342,18 +363,24 @@ impl<'r> Session<'r> {
             foreign_keys: self.state.get(Setting::ForeignKeys),
             ..BeginTransaction::new(mode)
         };
+        if let Some(keyed) = &mut self.keyed {
+            // The previous transaction is still unclaimed if a first attempt has rolled it back.
+            keyed.claim_transaction(self.service, self.caller).await?;
+            keyed.claim = Claim::Granted;
+        }
         let served = self.service.begin(self.caller, begin).await?;
         let mut token = served.response.token;
         if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
-            keyed.is_committed = false;
-            keyed.unclaimed_begin = (mode != TransactionMode::Read).then_some(keyed.position);
-            // A first attempt waits until COMMIT, because most transactions do not end in the request that began them.
-            if keyed.attempt != Attempt::First
-                && let Some(committed) = keyed.claim_transaction(self.service, self.caller, own).await?
-            {
-                self.service.rollback(self.caller, own).await.ok();
-                (keyed.is_committed, keyed.has_effects) = (true, true);
-                token = Some(committed);
+            keyed.pending_claim = (mode != TransactionMode::Read).then_some((keyed.position, own));
+            // A first attempt claims the transaction only before COMMIT or a later write, because most transactions do
+            // not end in the request that began them.
+            if keyed.attempt != Attempt::First {
+                let committed = keyed.claim_transaction(self.service, self.caller).await?;
+                self.state.is_aborted = committed.is_none() && keyed.attempt == Attempt::Resolve;
+                if committed.is_some() || self.state.is_aborted {
+                    self.service.rollback(self.caller, own).await.ok();
+                }
+                token = committed.or(token);
             }
         }
         self.state.transaction = token;
@@ -389,7 +416,7 @@ impl<'r> Session<'r> {
         if self.state.is_aborted {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
-        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed) {
+        if self.has_claim(Claim::Committed) {
             return Ok(committed_earlier());
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
@@ -417,11 +444,11 @@ impl<'r> Session<'r> {
             if keyed.attempt == Attempt::First {
                 return Err(keyed.stop_diverged());
             }
-            (keyed.is_committed, keyed.has_effects) = (true, true);
+            (keyed.claim, keyed.has_effects) = (Claim::Committed, true);
             return Ok(committed_earlier());
         }
         let served = ran.inspect_err(|error| match error.kind() {
-            FailureKind::TransactionCommitted => self.state.end_committed_transaction(),
+            FailureKind::TransactionCommitted => self.state.set_transaction(None),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
             _ => {}
         })?;
@@ -442,32 +469,28 @@ impl<'r> Session<'r> {
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
-        if let Some(keyed) = self.keyed.as_mut().filter(|_| !self.state.is_aborted) {
-            if keyed.is_committed {
-                self.state.end_committed_transaction();
-                return Ok(succeeded(0, None));
-            }
+        if self.has_claim(Claim::Committed) {
+            self.state.set_transaction(None);
+            return Ok(succeeded(0, None));
+        }
+        let is_aborted = self.state.is_aborted || self.has_claim(Claim::Denied);
+        if let Some(keyed) = self.keyed.as_mut().filter(|_| !is_aborted) {
             // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
-            keyed.claim_transaction(self.service, self.caller, token).await?;
+            keyed.claim_transaction(self.service, self.caller).await?;
             keyed.has_effects = true;
         }
-        let committed = if self.state.is_aborted {
+        let committed = if is_aborted {
             self.close().await;
             Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
+        } else if self.state.has_temp_table && !self.is_last_request {
+            Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_EXISTS_MESSAGE).into())
         } else {
             self.service.commit(self.caller, token).await
         };
-        match committed.as_ref().map_err(Error::kind) {
-            Err(FailureKind::Rejected | FailureKind::Unauthorized) => {}
-            Ok(_) => self.state.end_committed_transaction(),
-            Err(FailureKind::Unknown) => {
-                self.state.end_committed_transaction();
-                self.state.failed_commit = Some(token);
-            }
-            Err(_) => {
-                self.state.set_transaction(None);
-                self.state.failed_commit = Some(token);
-            }
+        let failure = committed.as_ref().err().map(Error::kind);
+        if !matches!(failure, Some(FailureKind::Rejected | FailureKind::Unauthorized)) {
+            self.state.set_transaction(None);
+            self.state.failed_commit = failure.map(|_| token);
         }
         committed.map(|served| succeeded(served.response.index, served.served_by))
     }
@@ -517,7 +540,10 @@ fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
 /// Returns the response to a statement whose transaction was committed by an earlier attempt of the same request.
 fn committed_earlier() -> Served<SqlResponse> {
     Served {
-        response: SqlResponse::Reply(WriteReply::failed(COMMITTED_EARLIER_MESSAGE, REPLY_NOT_KEPT)),
+        response: SqlResponse::Reply(WriteReply::summarized(
+            COMMITTED_EARLIER_MESSAGE,
+            ResultSummary::default(),
+        )),
         served_by: None,
     }
 }
