@@ -23,7 +23,7 @@ use service::{Error, FailureKind, Permission, Service};
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::{self, ApiRoute, GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route};
 use crate::failure;
-use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
 
@@ -77,8 +77,7 @@ async fn handle_nodes(request: &mut ApiRequest) -> ApiResponse {
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     if request.params.text("ver").as_deref() == Some("2") {
-        json.key("nodes");
-        json.begin_array();
+        json.key("nodes").begin_array();
         nodes.iter().for_each(|node| node.write_json(&mut json));
         json.end_array();
     } else {
@@ -126,44 +125,33 @@ impl NodeReport {
     fn write_json(&self, json: &mut JsonWriter) {
         let reported = self.reported.as_ref().ok();
         json.begin_object();
-        json.key("id");
-        json.string(&self.member.peer.name);
+        json.key("id").string(&self.member.peer.name);
         if let Some(reported) = reported {
-            json.key("api_addr");
-            json.string(&reported.api_url);
+            json.key("api_addr").string(&reported.api_url);
         }
-        json.key("addr");
-        json.string(&self.member.peer.address);
-        json.key("version");
-        json.string(reported.map_or("", |reported| &reported.version));
-        json.key("voter");
-        json.boolean(self.member.voter && !self.member.catching_up);
-        json.key("reachable");
-        json.boolean(reported.is_some());
-        json.key("leader");
-        json.boolean(reported.is_some_and(|reported| reported.is_leader));
+        json.key("addr").string(&self.member.peer.address);
+        json.key("version")
+            .string(reported.map_or("", |reported| &reported.version));
+        json.key("voter").boolean(self.member.is_active_voter());
+        json.key("reachable").boolean(reported.is_some());
+        json.key("leader")
+            .boolean(reported.is_some_and(|reported| reported.is_leader));
         if let Some(reported) = reported.filter(|reported| !reported.quarantine.is_empty()) {
-            json.key("quarantine");
-            json.string(&reported.quarantine);
+            json.key("quarantine").string(&reported.quarantine);
         }
         if self.member.catching_up {
-            json.key("catching_up");
-            json.boolean(true);
+            json.key("catching_up").boolean(true);
         }
         if let Some(reported) = reported.filter(|reported| reported.applied_index > 0) {
-            json.key("applied_index");
-            json.integer(reported.applied_index);
+            json.key("applied_index").integer(reported.applied_index);
         }
         match &self.reported {
             Ok(reported) => {
-                json.key("time");
-                json.value(|out| writer::push_float(out, writer::to_seconds(reported.elapsed)));
-                json.key("time_s");
-                json.string(duration::format_duration(reported.elapsed));
+                json.key("time").seconds(reported.elapsed);
+                json.key("time_s").string(duration::format_duration(reported.elapsed));
             }
             Err(error) => {
-                json.key("error");
-                json.string(error);
+                json.key("error").string(error);
             }
         }
         json.end_object();
@@ -283,8 +271,8 @@ fn parse_remove_body(body: &[u8]) -> Option<String> {
     fields.is_empty().then_some(name)
 }
 
-/// How often `/readyz?sync` polls the commit index.
-const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How often `/readyz` polls the leader's identity or the commit index while it waits.
+const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Reports whether this node is ready to serve clients, with one line per check.
 async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
@@ -315,9 +303,7 @@ async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
 /// Returns the line for the first check that fails.
 async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Result<(), String> {
     let (service, timeout) = (request.service(), request.params.timeout());
-    let leader = service.leader().ok_or("[+]leader does not exist")?;
-    let described = service.describe_peer(&leader.address, timeout).await;
-    let leader = described.map_err(|error| format!("[+]leader not contactable: {error}"))?;
+    let leader_commit_index = fetch_leader_commit_index(service, timeout).await?;
     lines.push("[+]leader ok".to_owned());
     let status = service.status().map_err(|error| format!("[+]{error}"))?;
     if let Some(reason) = status.health.quarantine {
@@ -332,7 +318,7 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     }
     lines.push("[+]store ok".to_owned());
     if request.params.has_flag("sync") {
-        wait_for_commit(service, leader.commit_index, timeout).await?;
+        wait_for_commit(service, leader_commit_index, timeout).await?;
         lines.push("[+]sync ok".to_owned());
     }
     probe_database(service.clone(), timeout)
@@ -340,6 +326,29 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
         .map_err(|error| format!("[+]db not ok: ({error})"))?;
     lines.push("[+]db ok".to_owned());
     Ok(())
+}
+
+/// Contacts the leader and returns its commit index, or the line that `/readyz` reports on failure.
+///
+/// Starts over if the leader changes in the meantime. Otherwise a frozen leader would block the health checks of all
+/// nodes until `timeout`, and the whole cluster would appear to be down even after the election.
+async fn fetch_leader_commit_index(service: &Service, timeout: Duration) -> Result<u64, String> {
+    loop {
+        let leader = service.leader().ok_or("[+]leader does not exist")?;
+        let leader_changed = async {
+            while service.leader().is_some_and(|current| current.id == leader.id) {
+                tokio::time::sleep(READINESS_POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            described = service.describe_peer(&leader.address, timeout) => {
+                let described = described.map_err(|error| format!("[+]leader not contactable: {error}"))?;
+                return Ok(described.commit_index);
+            }
+            () = leader_changed => {}
+        }
+    }
 }
 
 /// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns the line that `/readyz`
@@ -350,7 +359,7 @@ async fn wait_for_commit(service: &Service, index: u64, timeout: Duration) -> Re
         if tokio::time::Instant::now() >= deadline {
             return Err(format!("[+]sync timeout waiting for index {index}"));
         }
-        tokio::time::sleep(SYNC_POLL_INTERVAL).await;
+        tokio::time::sleep(READINESS_POLL_INTERVAL).await;
     }
     Ok(())
 }
@@ -429,10 +438,8 @@ async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
     };
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
-    json.key("index");
-    json.integer(content.index);
-    json.key("hash");
-    json.string(format!("{:016x}", content.hash));
+    json.key("index").integer(content.index);
+    json.key("hash").string(format!("{:016x}", content.hash));
     json.end_object();
     ApiResponse::json(json.out)
 }
@@ -484,8 +491,7 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     }
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
-    json.key("queries");
-    json.begin_array();
+    json.key("queries").begin_array();
     let reads = request.service().reads().queries.all().into_iter();
     let reads = reads.map(|read| (read.id, "read", read.sql(), read.started_at.elapsed(), read.client));
     let writes = request.service().active_writes().into_iter().map(|write| {
@@ -500,14 +506,10 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     queries.sort_by_key(|(id, ..)| *id);
     for (id, kind, sql, age, client) in queries {
         json.begin_object();
-        json.key("id");
-        json.integer(id);
-        json.key("kind");
-        json.string(kind);
-        json.key("sql");
-        json.string(sql);
-        json.key("age");
-        json.value(|out| writer::push_float(out, writer::to_seconds(age)));
+        json.key("id").integer(id);
+        json.key("kind").string(kind);
+        json.key("sql").string(sql);
+        json.key("age").seconds(age);
         json.key("client");
         match client {
             Some(client) => json.string(client.to_string()),

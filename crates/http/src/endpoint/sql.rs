@@ -28,7 +28,7 @@ use crate::json::reader::{self, ParseError};
 use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
-use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
 
@@ -230,14 +230,9 @@ pub fn make_write_response(
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
     if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
-        // The encoded results do not fit in memory. The write has already been applied, so respond without its results
+        // The encoded results do not fit in memory. The write has already been executed, so respond without its results
         // instead of rejecting the request.
-        return self::make_write_response(
-            style,
-            &service::sql::reply_without_results(reply.index),
-            began,
-            Vec::new(),
-        );
+        return self::make_write_response(style, &reply.without_results(), began, Vec::new());
     }
     let tail = ResponseTail {
         elapsed: began.elapsed(),
@@ -546,25 +541,20 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
     let style = request.params.style();
     let mut json = JsonWriter::new(Pretty::from(style.pretty));
     json.begin_object();
-    json.key("results");
-    json.begin_array();
+    json.key("results").begin_array();
     json.out.begin_attempt();
     for (statement, syntax) in statements.iter().zip(syntaxes) {
         json.begin_object();
-        json.key("original");
-        json.string(&statement.sql);
+        json.key("original").string(&statement.sql);
         match syntax {
             SyntaxCheck::Valid => {
-                json.key("rewritten");
-                json.string(&statement.sql);
+                json.key("rewritten").string(&statement.sql);
             }
             SyntaxCheck::Empty => {
-                json.key("error");
-                json.string(NO_STATEMENT_MESSAGE);
+                json.key("error").string(NO_STATEMENT_MESSAGE);
             }
             SyntaxCheck::Invalid(error) => {
-                json.key("error");
-                json.string(error);
+                json.key("error").string(error);
             }
         }
         json.end_object();
@@ -574,8 +564,7 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
     }
     json.end_array();
     if style.timings {
-        json.key("time");
-        json.value(|out| writer::push_float(out, writer::to_seconds(request.caller.started_at.elapsed())));
+        json.key("time").seconds(request.caller.started_at.elapsed());
     }
     json.end_object();
     ApiResponse::json(json.out)

@@ -41,7 +41,7 @@ pub struct StatementError {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can use TEMP tables without BEGIN.
+    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can leave TEMP tables behind.
     pub is_whole_session: bool,
     /// The script position of each statement. Empty if all statements are at the session's current position.
     pub locations: &'t [Option<Location>],
@@ -114,7 +114,7 @@ pub fn send_load_request(
     session: &Session,
     request: &OutgoingRequest<'_>,
 ) -> Result<Result<Value, String>, ClientError> {
-    let response = session.client.send(request)?.error_for_status()?.json()?;
+    let response = session.client.fetch(request)?.json()?;
     session.schema.invalidate();
     if let Some(error) = response["error"].as_str() {
         return Err(ClientError::Request(error.to_owned()));
@@ -200,9 +200,7 @@ fn report_statement_errors(
         session.record_error();
     }
     for error in errors {
-        // The server reports a TEMP table that does not last as long as the script expects. Stop even if the script
-        // ignores errors, because its next statement may drop the table that the TEMP table was a copy of.
-        session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
+        session.stop_if_temp_table_is_lost(&error.code);
         if let Some(location) = batch.locations.get(error.position) {
             session.location.clone_from(location);
         }
@@ -379,14 +377,7 @@ fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -
         .map(|(_, end)| &statement[..*end]);
     let prefixes: Vec<&str> = prefixes.collect();
     let request = OutgoingRequest::post("db/sql", make_json_body(&prefixes)).with_timeout(RequestTimeout::Short);
-    let response = session
-        .client
-        .send(&request)
-        .ok()?
-        .error_for_status()
-        .ok()?
-        .json()
-        .ok()?;
+    let response = session.client.fetch(&request).ok()?.json().ok()?;
     let fails = |result: &Value| {
         result["error"]
             .as_str()

@@ -167,11 +167,48 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
         200
     );
     send_signal(nodes[0].pid(), Signal::STOP);
+    let mut health_check = open_stream(&nodes[1].http_address(), "/readyz?timeout=1h", ACCEPT_ANY);
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline?timeout=1h", PIPELINE_INSERT);
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
     let count = "[\"SELECT count(*) FROM t\"]";
     let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
     assert!(response.contains("[[2]]"), "{response}");
+    read_until(&mut health_check, "[+]node ok");
+}
+
+#[test]
+fn writes_wait_while_the_cluster_has_no_leader() {
+    let mut nodes = Node::start_cluster_with(2, &[]);
+    nodes[0].execute("CREATE TABLE t (n)");
+    let (proxy, follower) = (Proxy::start(nodes[1].port, "127.0.0.1:0"), nodes[1].http_address());
+    let count_rejected_requests = || {
+        let (_, counters) = send_request(&follower, "GET /debug/vars?key=http", "");
+        let counters: Value = serde_json::from_str(&counters).unwrap();
+        counters["http"]["leader_not_found"].as_u64().unwrap()
+    };
+    let writers = nodes[0].restart_after(|| {
+        wait_until("the follower to lose its leader", || {
+            send_request(&follower, "GET /readyz", "")
+                .1
+                .contains("leader does not exist")
+        });
+        let before = count_rejected_requests();
+        let writes = [
+            ("POST /v2/pipeline", PIPELINE_INSERT),
+            ("POST /db/execute", "[\"INSERT INTO t VALUES(7)\"]"),
+        ];
+        let writers = writes.map(|(line, body)| {
+            let address = proxy.address.clone();
+            std::thread::spawn(move || send_request(&address, line, body))
+        });
+        wait_until("several rejected attempts", || count_rejected_requests() > before + 3);
+        writers
+    });
+    for writer in writers {
+        let (status, response) = writer.join().unwrap();
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    }
+    assert_eq!(nodes[1].execute("SELECT count(*) AS n FROM t"), "n\n2\n");
 }
 
 /// The heads of the POST requests that a relay has received, in lower case.
@@ -283,11 +320,14 @@ fn a_disconnect_from_the_proxy_cancels_the_write() {
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
 }
 
-/// Opens a response stream. HTTP/1.0 avoids the chunked encoding.
-fn open_stream(address: &str, target: &str, accept: &str) -> BufReader<TcpStream> {
+const ACCEPT_ANY: &str = "Accept: */*";
+const ACCEPT_EVENTS: &str = "Accept: text/event-stream";
+
+/// Opens a response stream with one additional `header`. HTTP/1.0 avoids the chunked encoding.
+fn open_stream(address: &str, target: &str, header: &str) -> BufReader<TcpStream> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n");
+    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\n{header}\r\n\r\n");
     stream.write_all(request.as_bytes()).unwrap();
     BufReader::new(stream)
 }
@@ -312,9 +352,9 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
         let (status, response) = send_request(&proxy.address, "POST /db/execute?redirect", &body);
         assert!(status == 200 && !response.contains("error"), "{status} {response}");
     };
-    let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", "text/event-stream");
+    let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", ACCEPT_EVENTS);
     read_until(&mut live, "columns");
-    let mut feeds = ["text/event-stream", "application/jsonl"].map(|accept| {
+    let mut feeds = [ACCEPT_EVENTS, "Accept: application/jsonl"].map(|accept| {
         let mut feed = open_stream(&proxy.address, "/db/changes", accept);
         assert!(read_until(&mut feed, "\r\n\r\n").contains(" 200 "));
         feed
@@ -332,6 +372,44 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
         assert_eq!(counts, [0, 1], "{received}");
     }
     read_until(&mut live, "row-3");
+}
+
+#[test]
+fn authenticated_live_queries_continue_on_another_node() {
+    const READER: &str = "Authorization: Basic cmVhZGVyOnIzYWQ=";
+    let mut users = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]},
+                   {"username": "reader", "password": "r3ad", "perms": ["query"]},
+                   {"username": "*", "perms": ["ready", "status", "execute"]}]"#;
+    users.write_all(text.as_bytes()).unwrap();
+    let flags = ["-auth", users.path().to_str().unwrap(), "-join-as", "ada"];
+    let mut nodes = Node::start_cluster_with(3, &flags);
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
+    let execute = |sql: &str| {
+        let (status, response) = send_request(&proxy.address, "POST /db/execute", &format!("[\"{sql}\"]"));
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    };
+    execute("CREATE TABLE t (n); INSERT INTO t VALUES('row-1')");
+
+    let mut stream = TcpStream::connect(&proxy.address).unwrap();
+    let request = format!("POST /db/ticket?q=SELECT+n+FROM+t HTTP/1.0\r\nContent-Length: 0\r\n{READER}\r\n\r\n");
+    stream.write_all(request.as_bytes()).unwrap();
+    let response = std::io::read_to_string(stream).unwrap();
+    let issued: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    let target = "/db/subscribe?q=SELECT+n+FROM+t";
+    assert_eq!(send_request(&proxy.address, &format!("GET {target}"), "").0, 401);
+    let with_ticket = format!("{target}&ticket={}", issued["ticket"].as_str().unwrap());
+    let mut streams = [(with_ticket.as_str(), ACCEPT_EVENTS), (target, READER)].map(|(target, header)| {
+        let mut stream = open_stream(&proxy.address, target, header);
+        read_until(&mut stream, "row-1");
+        stream
+    });
+
+    drop(nodes.remove(0));
+    execute("INSERT INTO t VALUES('row-2')");
+    for stream in &mut streams {
+        read_until(stream, "row-2");
+    }
 }
 
 #[test]
