@@ -262,16 +262,6 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
     }
 }
 
-fn linearizable_read(timeout: Duration) -> ReadRequest {
-    ReadRequest {
-        level: ReadLevel::Linearizable,
-        freshness: None,
-        freshness_strict: false,
-        min_index: 0,
-        timeout,
-    }
-}
-
 /// Converts the result of a COMMIT or abort entry to its outcome.
 fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
     let reply = reply.map_err(|error| match error.is_discarded_write() {
@@ -454,7 +444,9 @@ impl InteractiveTransaction {
         let unconfirmed_term = self.node.caught_up_leader_term().filter(|_| holds_lock);
         if unconfirmed_term.is_none() {
             let timeout = deadline.saturating_duration_since(Instant::now());
-            self.node.confirm_read(linearizable_read(timeout)).await?;
+            self.node
+                .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
+                .await?;
         }
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
@@ -635,7 +627,10 @@ impl InteractiveTransaction {
             return Ok(());
         }
         // If a quorum still accepts this node in the same term, no other leader can have committed a write.
-        let confirmed = self.node.confirm_read(linearizable_read(timeout)).await;
+        let confirmed = self
+            .node
+            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
+            .await;
         match confirmed.is_ok() && self.node.caught_up_leader_term() == unconfirmed_term {
             true => Ok(()),
             false => Err(self.end_with_reason(UNCONFIRMED_REASON)),
