@@ -18,8 +18,9 @@ use service::node::{
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
-use crate::endpoint::metrics::{database_file_bytes, free_disk_bytes};
+use crate::endpoint::metrics::free_disk_bytes;
 use crate::endpoint::{ApiRoute, GET, json_route};
+use crate::history::database_file_bytes;
 use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
