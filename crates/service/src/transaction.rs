@@ -544,7 +544,8 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
-    /// its outcome cannot be determined yet.
+    /// its outcome cannot be determined yet. [`FailureKind::TransactionAborted`] means that the transaction was rolled
+    /// back, but that the data that it read may have been out of date.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         authorize_token(caller, token)?;
         let end = EndTransaction {

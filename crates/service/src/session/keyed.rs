@@ -231,6 +231,7 @@ impl KeyedRequest {
             };
             match service.rollback(caller, claimant).await {
                 Ok(_) => {}
+                Err(error) if error.kind() == FailureKind::TransactionAborted => {}
                 Err(error) if error.kind() == FailureKind::TransactionCommitted => {
                     (self.claim, self.has_effects) = (Claim::Committed, true);
                     return Ok(Some(claimant));

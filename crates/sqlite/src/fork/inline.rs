@@ -4,17 +4,21 @@
 //! transaction holds the write lock all that time. A read that runs inline is interrupted and restarted if it turns out
 //! to be long (see `read::inline`). That is impossible here, because interrupting a write rolls back its transaction.
 //! A statement in a fork is therefore short only if its bytecode contains no loop, which is true of lookups and changes
-//! by a unique key, and of single-row inserts.
+//! by a unique key, and of single-row inserts. A statement that encounters a large value is rerun on another thread.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::request::Statement;
+use command::error::SqlError;
+use command::request::{RequestKind, Statement};
+use rusqlite::ffi;
 
 use crate::error::Error;
-use crate::fork::{Fork, ForkConnection, ForkOptions, ForkPool};
-use crate::read::inline::{INLINE_STATEMENTS_MAX, QUANTUM_TIME, has_only_bounded_steps};
+use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
+use crate::open;
+use crate::read::inline::{QUANTUM_TIME, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
+use crate::write::transaction::ForkStatementResult;
 
 /// Opcodes that repeat instructions, run a trigger or a foreign key action, or delete all rows of a table.
 const LOOP_OPCODES: [&str; 6] = ["Next", "Prev", "SorterNext", "Yield", "Program", "Clear"];
@@ -22,8 +26,8 @@ const LOOP_OPCODES: [&str; 6] = ["Next", "Prev", "SorterNext", "Yield", "Program
 /// The address at which every program continues after its final `Goto` instruction, which is not a loop.
 const PROGRAM_BODY_ADDRESS: i64 = 1;
 
-/// Maximum total size of the parameters of a statement that runs inline.
-const PARAMETER_BYTES_MAX: usize = 16 * 1024;
+/// Maximum size of a value or row in a statement that runs inline, which bounds the time that each instruction takes.
+const VALUE_BYTES_MAX: i32 = 8 * 1024;
 
 /// A transaction runs no more statements inline once it has executed for this long in total. A larger transaction may
 /// have to write its changed pages to disk in any statement.
@@ -44,21 +48,41 @@ impl ForkPool {
 }
 
 impl Fork {
-    /// Returns whether all `statements` are known to be short, so that [`Self::run`] need not run on another thread.
-    pub fn can_run_inline(&self, statements: &[Statement]) -> bool {
-        let Some(connection) = &self.connection else {
-            return false;
-        };
+    /// Like [`Self::run`], but returns `None` and has no effect unless `statement` is short.
+    pub fn run_inline(
+        &mut self,
+        statement: &Statement,
+        kind: RequestKind,
+        clock_us: i64,
+        seed: u64,
+    ) -> Option<Result<ForkStatementResult, ForkError>> {
+        let connection = self.connection.as_ref()?;
         connection.discard_stale_profiles();
-        let is_short = |statement: &Statement| {
-            prost::Message::encoded_len(statement) <= statement.sql.len() + PARAMETER_BYTES_MAX
-                && connection.profiles.is_short(&statement.sql)
-        };
         // After a schema change, any statement that fails makes the connection parse the schema again.
-        !connection.context.schema_changed.load(Ordering::Relaxed)
-            && self.execution_time < TRANSACTION_TIME_MAX
-            && statements.len() <= INLINE_STATEMENTS_MAX
-            && statements.iter().all(is_short)
+        let has_changed_schema = connection.context.schema_changed.load(Ordering::Relaxed);
+        if has_changed_schema
+            || self.execution_time > TRANSACTION_TIME_MAX
+            || !connection.profiles.is_short(&statement.sql)
+        {
+            return None;
+        }
+        let limits = open::length_limits(connection.cached_connection.connection()).ok()?;
+        open::set_length_limits(connection.cached_connection.connection(), (VALUE_BYTES_MAX, limits.1)).ok()?;
+        let before = self.run.clone();
+        let outcome = self.run(statement, kind, clock_us, seed);
+        if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {
+            self.has_ended = true;
+            return Some(Err(ForkError::Node(error)));
+        }
+        let is_too_big = |error: &SqlError| error.primary_code() == ffi::SQLITE_TOOBIG;
+        match outcome {
+            // The statement has been rolled back to its savepoint, like any statement that fails.
+            Ok(output) if !output.ended_transaction && output.result.error().is_some_and(is_too_big) => {
+                self.run = before;
+                None
+            }
+            outcome => Some(outcome),
+        }
     }
 }
 

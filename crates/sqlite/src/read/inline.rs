@@ -48,7 +48,7 @@ const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as
 
 /// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which
 /// happens before the first statement runs.
-pub(crate) const INLINE_STATEMENTS_MAX: usize = 16;
+const INLINE_STATEMENTS_MAX: usize = 16;
 
 /// Maximum number of opcodes in the bytecode of a statement that may run inline. A longer program is profiled as
 /// [`CostProfile::Unbounded`].

@@ -23,7 +23,7 @@ pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "prag
 ///
 /// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
 /// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
-/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
+/// rolled back. Every entry starts with the cluster-wide settings, so that apply is deterministic
 /// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EnabledSettings(pub(crate) u8);

@@ -90,6 +90,7 @@ pub(crate) struct TimedStatement<'a> {
 }
 
 /// The state that a transaction keeps between statements.
+#[derive(Clone)]
 pub(crate) struct TransactionRun {
     /// Holds the session's change counters. The other fields of [`ReplicaState`] are unused.
     state: ReplicaState,

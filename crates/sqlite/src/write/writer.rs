@@ -74,6 +74,9 @@ pub struct DatabaseWriter {
     /// The settings that each entry starts with, including uncommitted changes.
     settings: EnabledSettings,
     committed_settings: EnabledSettings,
+    /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key, but
+    /// a loaded file can contain one.
+    references_system_table: bool,
     /// The position of the last applied entry whose effects are known to be fsynced.
     durable_position: Option<Position>,
     last_closed: LastClosedBy,
@@ -115,6 +118,7 @@ impl DatabaseWriter {
         let mut writer = Self {
             settings,
             committed_settings: settings,
+            references_system_table: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
             options: options.clone(),
@@ -129,6 +133,7 @@ impl DatabaseWriter {
             wal_frames_at_open: 0,
         };
         writer.engine().scan_schema()?;
+        writer.references_system_table = writer.engine().references_system_table()?;
         let opened = connection::wal_state(writer.cached_connection.connection());
         writer.wal_frames_at_open = opened.map_or(u32::MAX, |wal| wal.frames());
         Ok(writer)
@@ -590,8 +595,11 @@ impl DatabaseWriter {
 
     /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
     /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
-    /// entry. No internal statement depends on that setting, because no foreign key can reference a system table.
+    /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
     pub(super) fn restore_settings(&self) -> Result<(), Error> {
+        if self.references_system_table {
+            return self.engine().apply_settings(self.settings);
+        }
         let is_enforced = self.context.settings().has(Setting::ForeignKeys);
         (self.engine()).apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
     }

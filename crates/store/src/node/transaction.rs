@@ -34,12 +34,11 @@ use command::request::{
 use memory::{Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
-use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, SqlError, result_bytes};
+use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, result_bytes};
 use tokio::time::Instant;
 
 use crate::apply::transaction::ABORTED_CODE;
 use crate::database::run_low_priority;
-use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard};
 use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
@@ -135,7 +134,8 @@ struct TransactionState {
 struct CancelOnDrop(Option<ForkHandle>);
 
 impl Node {
-    /// Begins a transaction on this node. The transaction sees every write acknowledged before its first statement.
+    /// Begins a transaction on this node. If the transaction ends successfully, it has seen every write that was
+    /// acknowledged before its first statement.
     ///
     /// `counters` contains the values of `last_insert_rowid()`, `changes()` and `total_changes()` after the client's
     /// previous transaction ([`InteractiveTransaction::counters`]).
@@ -382,16 +382,23 @@ impl InteractiveTransaction {
         let time_max = self.node.execution_time_max(&statements, self.execution_timeout);
         let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
         state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
-        let (fork, environment, started_at) =
-            (state.fork.handle(), self.node.inner.environment.clone(), Instant::now());
-        let is_short = state.fork.can_run_inline(&statements);
-        let work = move || {
-            let results = state.run_all(statements, kind, &environment)?;
-            Ok((state, results))
+        let environment = &self.node.inner.environment;
+        let stamp = |statement| TransactionStatement {
+            statement: Some(statement),
+            kind: kind.into(),
+            clock_us: environment.clock.now_us(),
+            seed: environment.random.next(),
+            ..TransactionStatement::default()
         };
-        let (mut state, mut results) = match is_short {
-            true => work().map_err(|reason: String| self.end_with_reason(&reason))?,
-            false => self.run_in_fork(fork, time_max, work).await?,
+        let mut statements: Vec<_> = statements.into_iter().map(stamp).collect();
+        let started_at = Instant::now();
+        let (mut state, mut results) = match state.run_inline(&mut statements) {
+            Some(result) => (state, vec![result.map_err(|reason| self.end_with_reason(&reason))?]),
+            None => {
+                let fork = state.fork.handle();
+                let work = move || state.run_all(statements).map(|results| (state, results));
+                self.run_in_fork(fork, time_max, work).await?
+            }
         };
         let deadline = deadline + started_at.elapsed();
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
@@ -403,10 +410,13 @@ impl InteractiveTransaction {
             }
         }
         self.counters = state.fork.counters();
-        self.phase = match state.has_rolled_back {
-            true => Phase::Ended(ROLLED_BACK_REASON.to_owned()),
-            false => Phase::Open(state),
-        };
+        if state.has_rolled_back {
+            let timeout = deadline.saturating_duration_since(Instant::now());
+            self.end_without_write(state, timeout).await?;
+            self.end_with_reason(ROLLED_BACK_REASON);
+        } else {
+            self.phase = Phase::Open(state);
+        }
         Ok(results)
     }
 
@@ -652,23 +662,17 @@ impl InteractiveTransaction {
 }
 
 impl TransactionState {
-    /// Stamps each statement with this node's time and a random seed, and runs the statement in the fork. On error,
-    /// returns the reason for aborting the transaction.
-    fn run_all(
-        &mut self,
-        statements: Vec<Statement>,
-        kind: RequestKind,
-        environment: &Environment,
-    ) -> Result<Vec<StatementResult>, String> {
-        let stamped = statements.into_iter().map(|statement| TransactionStatement {
-            statement: Some(statement),
-            kind: kind.into(),
-            clock_us: environment.clock.now_us(),
-            seed: environment.random.next(),
-            ..TransactionStatement::default()
-        });
+    /// Runs a single short statement on this thread. Returns `None` if [`Self::run_all`] must run `statements` instead.
+    fn run_inline(&mut self, statements: &mut Vec<TransactionStatement>) -> Option<Result<StatementResult, String>> {
+        let [only] = &statements[..] else { return None };
+        let executed = (self.fork).run_inline(only.statement.as_ref()?, only.kind(), only.clock_us, only.seed)?;
+        Some(self.record_statement(statements.pop()?, executed))
+    }
+
+    /// Runs statements in the fork. On error, returns the reason for aborting the transaction.
+    fn run_all(&mut self, statements: Vec<TransactionStatement>) -> Result<Vec<StatementResult>, String> {
         let mut memory = Reservation::new(Share::Results);
-        let results = stamped.map(|statement| {
+        let results = statements.into_iter().map(|statement| {
             let result = self.run_statement(statement)?;
             memory
                 .try_grow(result_bytes(&result))
@@ -710,6 +714,15 @@ impl TransactionState {
         let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
         let sql = statement.statement.get_or_insert_default();
         let executed = self.fork.run(sql, kind, clock_us, seed);
+        self.record_statement(statement, executed)
+    }
+
+    /// Adds a statement that has run in the fork to the entry, and returns its result.
+    fn record_statement(
+        &mut self,
+        mut statement: TransactionStatement,
+        executed: Result<ForkStatementResult, ForkError>,
+    ) -> Result<StatementResult, String> {
         let output = executed.map_err(|error| error.to_string())?;
         self.has_rolled_back = output.ended_transaction;
         if self.is_read_only {

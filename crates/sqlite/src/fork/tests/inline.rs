@@ -8,11 +8,11 @@ use crate::fork::ForkOptions;
 /// Returns whether `sql` becomes short after it has run a few times. Tries many times, because a run on a busy machine
 /// can exceed the time limit.
 fn becomes_short(database: &TestDatabase, sql: &str, attempts: usize) -> bool {
-    let statement = [Statement::new(sql)];
+    let statement = Statement::new(sql);
     (0..attempts).any(|_| {
         let mut fork = database.begin_transaction().fork;
-        fork.run(&statement[0], RequestKind::Request, CLOCK_US, 1).unwrap();
-        fork.can_run_inline(&statement)
+        fork.run(&statement, RequestKind::Request, CLOCK_US, 1).unwrap();
+        fork.run_inline(&statement, RequestKind::Request, CLOCK_US, 1).is_some()
     })
 }
 
@@ -53,4 +53,22 @@ fn schema_change_ends_inline_execution() {
     database.apply_write("CREATE TRIGGER renumber AFTER INSERT ON t BEGIN UPDATE t SET n = id; END");
     assert!(database.pool.open_inline(&options).is_none());
     assert!(!becomes_short(&database, insert, 10));
+}
+
+#[test]
+fn statement_that_encounters_a_large_value_has_no_effect_inline() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, body); INSERT INTO t VALUES(1, 0, '')");
+    let sql = "UPDATE t SET n = n + 1 WHERE id = 1";
+    assert!(becomes_short(&database, sql, 1000));
+    database.apply_write("UPDATE t SET body = zeroblob(100000)");
+    let (mut fork, update) = (database.begin_transaction().fork, Statement::new(sql));
+    assert!(fork.run_inline(&update, RequestKind::Request, CLOCK_US, 1).is_none());
+    let mut changed_rows = |statement: &Statement| {
+        let output = fork.run(statement, RequestKind::Request, CLOCK_US, 1).unwrap();
+        assert_eq!(output.result.error(), None);
+        fork.counters().total_changes
+    };
+    assert_eq!(changed_rows(&update), 1);
+    assert_eq!(changed_rows(&Statement::new("DELETE FROM t WHERE n = 1")), 2);
 }
