@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow};
 use clap::ValueEnum as _;
 use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 use self::client::{LoadClient, Protocol, Workload};
 
@@ -33,7 +34,7 @@ pub struct LoadOptions {
     #[arg(long, default_value = "1", value_parser = parse_seconds)]
     seconds: Duration,
     /// Seconds of load before the measurement.
-    #[arg(long, default_value = "0.3", value_parser = parse_seconds)]
+    #[arg(long, default_value = "0.2", value_parser = parse_seconds)]
     warmup: Duration,
 }
 
@@ -97,27 +98,35 @@ pub fn run(options: &LoadOptions) -> anyhow::Result<Value> {
 }
 
 async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
-    // Connect first, because PostgreSQL takes milliseconds to start a process for each connection.
-    let mut clients = Vec::new();
+    // Every client connects and completes one operation before the warmup begins, because PostgreSQL takes milliseconds
+    // per connection to start a process and fill its caches.
+    let mut starting = JoinSet::new();
     for (group, &(workload, count)) in options.groups.iter().enumerate() {
         for _ in 0..count {
             let client = LoadClient::connect(&options.address, options.protocol, workload).await;
-            let client = client.with_context(|| format!("could not connect to {}", options.address))?;
-            clients.push((group, client));
+            let mut client = client.with_context(|| format!("could not connect to {}", options.address))?;
+            starting.spawn_local(async move {
+                client.run_operation().await?;
+                anyhow::Ok((group, client))
+            });
         }
+    }
+    let mut clients = Vec::new();
+    while let Some(outcome) = starting.join_next().await {
+        clients.push(outcome??);
     }
     let start = Instant::now() + options.warmup;
     let end = start + options.seconds;
-    let recorders = Vec::from_iter(options.groups.iter().map(|_| {
+    let recorders = Vec::from_iter(options.groups.iter().map(|&(_, count)| {
         Rc::new(RefCell::new(GroupRecorder {
             start,
             end,
             latencies: Vec::new(),
-            completed: 0,
+            completed: u64::from(count),
             retries: 0,
         }))
     }));
-    let mut running = tokio::task::JoinSet::new();
+    let mut running = JoinSet::new();
     for (group, client) in clients {
         running.spawn_local(run_client(client, Rc::clone(&recorders[group]), end));
     }
