@@ -95,6 +95,7 @@ const ALARM_HISTORY_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
+    pub pending_feed_reset: PendingFeedReset,
     pub state_hashes: Arc<StateHashes>,
     /// Number of divergence alarms that this process has raised.
     pub alarms: AtomicU64,
@@ -176,6 +177,7 @@ impl ReplicaHealth {
         };
         Ok(Self {
             quarantine,
+            pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             is_suspect: AtomicBool::new(origin.is_some()),
             sqlite_version: config.sqlite_version.clone(),
             state: Mutex::new(State {
@@ -528,6 +530,64 @@ fn reason_for_corrupt_file(corruption: &statefile::Error) -> String {
         "{corruption}, so the original reason for the quarantine is unknown; if this node cannot resync from \
          another node, remove that file"
     )
+}
+
+const FEED_RESET_FILE: &str = "feed-reset";
+const FEED_RESET_FORMAT: StateFileFormat = StateFileFormat {
+    magic: *b"QUORLFRS",
+    version: 1,
+};
+
+/// A durable reminder that this node must ask the leader to reset the change feed, because a snapshot ended its
+/// quarantine. The reminder is the existence of the `feed-reset` file in the data directory.
+#[derive(Debug, Default)]
+pub(crate) struct PendingFeedReset {
+    /// `None` in tests, which do not persist the state.
+    path: Option<PathBuf>,
+    /// Number of quarantines that have ended since the file was created. The lock is held while the file changes.
+    count: Mutex<u64>,
+}
+
+impl PendingFeedReset {
+    fn open(dir: &Path) -> Result<Self, Error> {
+        let path = dir.join(FEED_RESET_FILE);
+        let is_pending = match FEED_RESET_FORMAT.read::<()>(&path) {
+            Err(statefile::Error::Corrupt { .. }) => true,
+            read => read?.is_some(),
+        };
+        Ok(Self {
+            path: Some(path),
+            count: Mutex::new(u64::from(is_pending)),
+        })
+    }
+
+    /// Durably records that a reset is needed. Blocks for two fsyncs, and fails if the file cannot be written.
+    pub(crate) fn record(&self) -> Result<(), Error> {
+        let mut count = self.count.lock();
+        if let Some(path) = &self.path {
+            FEED_RESET_FORMAT.write(path, &())?;
+        }
+        *count += 1;
+        Ok(())
+    }
+
+    /// Returns the number of quarantines that still need a reset. One reset covers all of them.
+    pub(crate) fn count(&self) -> u64 {
+        *self.count.lock()
+    }
+
+    /// Removes the reminder after a reset was committed, unless another quarantine has ended since [`Self::count`]
+    /// returned `count_before_reset`.
+    pub(crate) fn clear(&self, count_before_reset: u64) {
+        let mut count = self.count.lock();
+        if *count != count_before_reset {
+            return;
+        }
+        *count = 0;
+        if let Err(error) = self.path.as_deref().map_or(Ok(()), statefile::remove) {
+            warn!(%error, "could not remove the feed-reset file; a restart will reset the change feed again");
+        }
+    }
 }
 
 const ORIGIN_FILE: &str = "origin";

@@ -31,7 +31,7 @@ use crate::health::{HealthReport, describe_hash_kind};
 use crate::member::{ClusterMember, NodeId, Peer};
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
-use crate::raft::control::HealthPoller;
+use crate::raft::control::{self, HealthPoller};
 use crate::raft::{RaftNode, snapshot};
 
 #[cfg(test)]
@@ -161,6 +161,7 @@ impl HealthMonitor {
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
         self.step_down_and_resync(inner).await;
+        reset_feed_if_pending(&inner.raft_node).await;
         let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
         self.verify_if_due(inner, is_requested).await;
     }
@@ -324,6 +325,21 @@ impl HealthMonitor {
         if let Err(error) = node.verify(VERIFY_TIMEOUT).await {
             warn!(%error, "could not start a cluster-wide database verification");
         }
+    }
+}
+
+/// Asks the leader to reset the change feed if a snapshot has ended this node's quarantine. After a failure, the next
+/// consistency check tries again.
+async fn reset_feed_if_pending(raft_node: &RaftNode) {
+    let health = &raft_node.progress.health;
+    let count = health.pending_feed_reset.count();
+    if count == 0 || health.quarantine.is_active() {
+        return;
+    }
+    let Some(leader) = raft_node.leader() else { return };
+    match control::request_feed_reset(raft_node, &leader).await {
+        Ok(()) => health.pending_feed_reset.clear(count),
+        Err(error) => warn!(%error, "could not reset the change feed after this node's quarantine; will retry"),
     }
 }
 

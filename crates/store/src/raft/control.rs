@@ -304,9 +304,7 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
         ControlRequestKind::ResetFeed(message) => {
-            if raft_node.progress.apply_status.captures_changes.load(Ordering::Relaxed) {
-                propose_feed_reset(raft_node).await?;
-            }
+            propose_feed_reset(raft_node).await?;
             ControlResponseKind::ResetFeed(message)
         }
     })
@@ -317,12 +315,19 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
 /// A quarantined node may have sent wrong rows to its consumers, who may have moved on to other nodes since. No node
 /// can identify those consumers, so all consumers must rebuild their copies.
 pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
+    if leader.id == raft_node.id() {
+        return tokio::time::timeout(RESET_FEED_TIMEOUT, propose_feed_reset(raft_node)).await?;
+    }
     let mut control = ControlClient::new(raft_node.dialer.clone(), leader.clone());
     let request = ControlRequestKind::ResetFeed(ResetFeed {});
     control.call(request, RESET_FEED_TIMEOUT).await.map(drop)
 }
 
+/// Commits an entry that resets the change feed. Does nothing if change capture is disabled.
 async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
+    if !raft_node.progress.apply_status.captures_changes.load(Ordering::Relaxed) {
+        return Ok(());
+    }
     let command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
         resets_change_feed: true,
         ..SettingsChange::default()

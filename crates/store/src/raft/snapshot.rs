@@ -450,14 +450,6 @@ async fn receive_and_install(
     let last_membership = codec::decode_stored_membership(&header.membership)?;
     let source = NodeId(vote.leader_id.voted_for);
     let (received, last) = receive_database(raft_node, duplex, header, source).await?;
-    // A snapshot also ends a quarantine. Unlike a resync, it must proceed even if the reset is not committed yet,
-    // because the leader may need this node for a quorum.
-    if raft_node.progress.health.quarantine.is_active()
-        && let Some(leader) = raft_node.leader()
-        && let Err(error) = control::request_feed_reset(raft_node, &leader).await
-    {
-        warn!(%error, "could not confirm that the change feed was reset after this node's quarantine");
-    }
     truncate_conflicting_entry(raft_node, vote, last).await?;
     let meta = SnapshotMeta {
         last_log_id: Some(log_id(last)),

@@ -398,6 +398,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return self.record_snapshot_received(last).await;
         }
         let received = snapshot::into_generation(snapshot, &self.databases).map_err(io::Error::other)?;
+        let health = &self.progress.health;
+        if health.quarantine.is_active() {
+            // The snapshot ends the quarantine. Unlike a resync, it cannot wait until the change feed has been reset,
+            // because the leader may need this node for a quorum. The consistency check requests the reset later.
+            health.pending_feed_reset.record().map_err(|error| {
+                self.progress
+                    .stop(format!("could not install database: {}", error_chain(&error)));
+                io::Error::other(error)
+            })?;
+        }
         self.replace_database(received).await?;
         self.record_snapshot_received(last).await?;
         self.progress.snapshots_installed.fetch_add(1, Ordering::Relaxed);

@@ -354,3 +354,43 @@ async fn resync_resets_the_change_feed_on_every_node() {
         .await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_feed_is_reset_later_if_a_snapshot_ends_a_quarantine() {
+    let mut cluster = Cluster::form_with(&["a", "b", "c"], |_| {}).await;
+    let leader = elect_leader(&cluster, false).await;
+    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    let created_at = execute_ok(&leader, &["CREATE TABLE t(id)"]).await.index;
+    cluster.assert_converged(created_at).await;
+
+    // Node c cannot connect to the leader, so it can neither resync nor request a reset.
+    let leader_address = format!("{}:4002", leader.peer().name);
+    cluster.network.set_fault(&leader_address, Some(Fault::Hangs));
+    let node_c = node_named(&cluster, "c");
+    node_c.request_resync().expect("a peer to resync from");
+    let restart_config = cluster.stop(&node_c).await;
+    drop(node_c);
+    let last = write_past_next_state_hash(&cluster).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (leader.status().purged >= last).then_some(())).await;
+
+    // The leader can still connect to node c, and sends it a snapshot.
+    let node_c = reopen(restart_config.clone(), &cluster.network).await;
+    wait_for("a database", || (node_c.applied() >= last).then_some(())).await;
+    assert_eq!(node_c.status().health.quarantine, None);
+    cluster.network.unregister("c:4002");
+    node_c.shutdown().await;
+    drop(node_c);
+
+    // Node c requests the reset even after a restart.
+    cluster.network.set_fault(&leader_address, None);
+    let reminder = restart_config.dir.join("feed-reset");
+    cluster.nodes.push(reopen(restart_config, &cluster.network).await);
+    let mut reader = leader.changes().read_after(created_at);
+    wait_for("a reset", || {
+        let item = reader.read_next(&WithoutValues);
+        matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
+    })
+    .await;
+    wait_for("removal of the reminder", || (!reminder.exists()).then_some(())).await;
+}
