@@ -14,6 +14,9 @@ use crate::error::SqlError;
 /// Error code for a write that was executed, but whose results are not available.
 pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
 
+/// The reason for [`WriteReply::without_results`] if a node cannot send the results.
+pub const RESULTS_EXCEED_MEMORY: &str = "its results need more memory than this node has left";
+
 /// Maximum length of the error message in a [`ResultSummary`].
 const SUMMARY_MESSAGE_BYTES_MAX: usize = 1024;
 
@@ -353,10 +356,10 @@ impl WriteReply {
         }
     }
 
-    /// Returns a small substitute for a reply that is too large to store or to send. The substitute still reports
-    /// whether a statement failed.
+    /// Returns a small substitute for a reply that cannot be stored or sent, as explained by `reason`. The substitute
+    /// still reports whether a statement failed.
     #[must_use]
-    pub fn without_results(&self) -> Self {
+    pub fn without_results(&self, reason: &str) -> Self {
         if self.error.is_some() {
             return self.clone();
         }
@@ -368,12 +371,12 @@ impl WriteReply {
             counters: self.outcomes.last().and_then(|result| result.counters),
         };
         let message = match &summary.first_error {
-            None => "the request was applied, but its results are too large to store or return; do not retry the \
-                 request; use a query to read the rows"
-                .to_owned(),
+            None => {
+                format!("the request was applied, but {reason}; do not retry the request; use a query to read the rows")
+            }
             Some(error) => format!(
-                "the results are too large to store or return, and statement {} failed, which rolled back the request \
-                 if it was atomic: {error}",
+                "the request was executed, but {reason}; statement {} failed, which rolled back the request if it was \
+                 atomic: {error}",
                 summary.first_error_position + 1
             ),
         };

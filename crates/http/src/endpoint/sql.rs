@@ -232,7 +232,12 @@ pub fn make_write_response(
     if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
         // The encoded results do not fit in memory. The write has already been executed, so respond without its results
         // instead of rejecting the request.
-        return self::make_write_response(style, &reply.without_results(), began, Vec::new());
+        return self::make_write_response(
+            style,
+            &reply.without_results(command::request::RESULTS_EXCEED_MEMORY),
+            began,
+            Vec::new(),
+        );
     }
     let tail = ResponseTail {
         elapsed: began.elapsed(),

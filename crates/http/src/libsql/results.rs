@@ -228,6 +228,12 @@ impl ResultWriter {
         matches!(self.outcomes.get(index), Some(Some(Ok(()))))
     }
 
+    /// Returns whether the statement at `index` succeeded, even if its stored result is gone. A resent batch must take
+    /// the same branch as the attempt that applied the statement.
+    pub fn has_succeeded(&self, index: usize) -> bool {
+        self.is_ok(index) || self.results_not_kept.binary_search(&index).is_ok()
+    }
+
     /// Records a statement that did not run.
     pub fn record_skipped(&mut self) {
         self.push_separator();
@@ -631,11 +637,9 @@ pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut Re
 
 /// Evaluates a step's condition against the outcomes of the preceding steps.
 pub fn evaluate_condition(condition: &StepCondition, results: &ResultWriter, is_autocommit: bool) -> bool {
-    // A resent batch must take the same branch as the attempt that applied the step.
-    let has_succeeded = |step: &usize| results.is_ok(*step) || results.results_not_kept.binary_search(step).is_ok();
     match condition {
-        StepCondition::Ok(step) => has_succeeded(step),
-        StepCondition::Error(step) => !has_succeeded(step),
+        StepCondition::Ok(step) => results.has_succeeded(*step),
+        StepCondition::Error(step) => !results.has_succeeded(*step),
         StepCondition::Not(inner) => !evaluate_condition(inner, results, is_autocommit),
         StepCondition::And(all) => all
             .iter()

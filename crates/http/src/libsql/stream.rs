@@ -15,7 +15,7 @@ use command::rows::RowEncoder;
 use memory::{OutputBuffer, Reservation, Share};
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
-use service::session::{COMMITTED_EARLIER_MESSAGE, KeyedRequest, Session, SessionState, SqlResponse};
+use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
 use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
 use sql::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
@@ -206,10 +206,18 @@ impl<'r> HranaStream<'r> {
             StreamRequest::Sequence(text) => {
                 let text = into_text(text)?;
                 // A sequence stops at its first error, so each of its writes depends on the reads before it.
-                let has_write = || sql::split_statements(&text).any(|each| is_write(&sql::classify(each)));
-                let is_precondition = self.session.keyed.is_some() && run_cpu_bound(text.len() as u64, has_write);
-                self.session.set_precondition(is_precondition);
-                for statement in sql::split_statements(&text) {
+                let find_last_write = || {
+                    let statements = sql::split_statements(&text).enumerate();
+                    statements
+                        .filter(|(_, each)| is_write(&sql::classify(each)))
+                        .fold(0, |_, (index, _)| index)
+                };
+                let last_write = match self.session.keyed {
+                    Some(_) => run_cpu_bound(text.len() as u64, find_last_write),
+                    None => 0,
+                };
+                for (index, statement) in sql::split_statements(&text).enumerate() {
+                    self.session.set_precondition(index < last_write);
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
@@ -305,11 +313,7 @@ impl<'r> HranaStream<'r> {
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 steps.next();
-                match self.session.is_committed_by_earlier_attempt() {
-                    // The condition was evaluated without the real results, so the earlier attempt may have run the step.
-                    true => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", COMMITTED_EARLIER_MESSAGE)),
-                    false => results.record_skipped(),
-                }
+                results.record_skipped();
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
                 let block = block.collect();
@@ -378,13 +382,17 @@ impl<'r> HranaStream<'r> {
             ..SqlRequest::default()
         };
         let served = self.session.run(kind, sql, RowEncoder::default).await;
-        match served.map(|served| served.response) {
+        let outcome = match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
                 add_reply(&reply, &kinds, results)
             }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
+        };
+        if !results.has_succeeded(results.outcomes.len().saturating_sub(1)) {
+            self.session.record_failed_statement();
         }
+        outcome
     }
 
     /// Describes the first statement of `text`.

@@ -233,7 +233,7 @@ fn format_labels(family: &str, sample: Option<&str>) -> String {
 /// [`ERROR_CODE_SEARCH_PATTERNS`]. The source must be searched because no enum lists the error codes. They are plain
 /// strings in the replies that the state machine produces.
 fn find_error_codes() -> BTreeSet<String> {
-    let source: String = ["http", "service", "sqlite", "store"]
+    let source: String = ["command", "http", "service", "sqlite", "store"]
         .map(|name| read_sources(&repository_root().join("crates").join(name).join("src")))
         .concat();
     let is_code = |text: &&str| !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c == '_');

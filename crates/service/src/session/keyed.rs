@@ -20,6 +20,8 @@
 //! * Each attempt that runs BEGIN gets its own transaction, and claims the right to commit it by storing its token under
 //!   the next key. A later attempt skips its own copy if that transaction has committed. Otherwise it rolls that
 //!   transaction back and claims the following key, unless the earlier attempt has already continued without committing.
+//! * The results inside a transaction are not stored, so a later attempt assumes that every statement of a committed
+//!   transaction succeeded. An attempt in which one failed stores a marker before COMMIT, which stops later attempts.
 //! * The owner of a transaction that an earlier request began detects a repeated statement by its
 //!   [number](crate::transaction::TransactionStatements::number), and aborts the transaction.
 //! * A temporary failure, such as a leader election, stops the request, so that no later statement depends on it.
@@ -28,7 +30,8 @@ use std::mem;
 
 use auth::Permission;
 use command::entry::AbortTransaction;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, WriteReply};
+use command::error::SQLITE_ERROR;
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, StatementResult, WriteReply};
 use command::rows::RowEncoder;
 use store::error::WriteOutcome;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -87,6 +90,8 @@ pub struct KeyedRequest {
     /// The position and token of the last BEGIN, if this attempt has not stored the token yet.
     pub(super) pending_claim: Option<(u64, TransactionToken)>,
     pub(super) claim: Claim,
+    /// Whether a statement of the open transaction has failed in this attempt.
+    pub(super) has_failed_statement: bool,
     /// Whether a write or COMMIT of this request may have been applied.
     pub(super) has_effects: bool,
     /// The error that stopped the request.
@@ -105,6 +110,7 @@ impl KeyedRequest {
             is_precondition: false,
             pending_claim: None,
             claim: Claim::Granted,
+            has_failed_statement: false,
             has_effects: false,
             stopped_by: None,
         })
@@ -163,12 +169,46 @@ impl KeyedRequest {
         service: &Service,
         caller: &Caller,
         kind: RequestKind,
+        sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<OperationResponse>, Error> {
+        // Only readers have the `dbstat` table.
+        let is_logged_read = kind == RequestKind::Query
+            && self.is_precondition
+            && caller.identity.has_permission(Permission::Request)
+            && !sql
+                .statements
+                .iter()
+                .any(|each| sql::contains_word(&each.sql, "DBSTAT"));
+        if is_logged_read {
+            let logged = SqlRequest {
+                must_log: true,
+                ..sql.clone()
+            };
+            let served = self
+                .run_once(service, caller, RequestKind::Request, logged, &encoder)
+                .await?;
+            // Any code other than the generic one may come from a restriction that applies only to writes, e.g. on
+            // `PRAGMA integrity_check` or on the size of the results. A reader then runs the statements.
+            let is_restricted =
+                |result: &StatementResult| result.error().is_some_and(|error| error.primary_code() != SQLITE_ERROR);
+            if !matches!(&served.response, OperationResponse::Reply(reply) if reply.outcomes.iter().any(is_restricted))
+            {
+                return Ok(served);
+            }
+        }
+        self.run_once(service, caller, kind, sql, encoder).await
+    }
+
+    /// Runs statements under the next key, unless they are queries.
+    async fn run_once<E: ResultEncoder>(
+        &mut self,
+        service: &Service,
+        caller: &Caller,
+        kind: RequestKind,
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<OperationResponse>, Error> {
-        sql.must_log =
-            kind == RequestKind::Query && self.is_precondition && caller.identity.has_permission(Permission::Request);
-        let kind = if sql.must_log { RequestKind::Request } else { kind };
         if kind != RequestKind::Query {
             // Resolving a write appends a log entry. `Service::run_statements` checks the permission in all other cases.
             if self.attempt == Attempt::Resolve {
@@ -239,6 +279,18 @@ impl KeyedRequest {
                 Err(error) => return Err(self.stop(error)),
             }
         }
+    }
+
+    /// Stores what later attempts must find once the open transaction has committed. Any error stops the request.
+    pub(super) async fn prepare_commit(&mut self, service: &Service, caller: &Caller) -> Result<(), Error> {
+        // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
+        self.claim_transaction(service, caller).await?;
+        if mem::take(&mut self.has_failed_statement) && caller.identity.has_permission(Permission::Execute) {
+            let stored = self.store_marker(service, caller, self.position, String::new()).await?;
+            stored.ok_or_else(|| self.stop_diverged())?;
+        }
+        self.has_effects = true;
+        Ok(())
     }
 
     /// Ends the attempt. See [`super::Session::finish_keyed_request`].

@@ -48,8 +48,7 @@ const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
-/// The error message for the statements of a transaction that [`Session::is_committed_by_earlier_attempt`].
-pub const COMMITTED_EARLIER_MESSAGE: &str =
+const COMMITTED_EARLIER_MESSAGE: &str =
     "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
@@ -107,10 +106,12 @@ impl<'r> Session<'r> {
         }
     }
 
-    /// Returns whether an earlier attempt of a [`KeyedRequest`] has committed the open transaction. Its statements are
-    /// then not run again, and their results are unknown.
-    pub fn is_committed_by_earlier_attempt(&self) -> bool {
-        self.state.transaction.is_some() && self.has_claim(Claim::Committed)
+    /// Records that the client is told that the last statement failed. A front end must call this before it runs another
+    /// statement of a [`KeyedRequest`].
+    pub fn record_failed_statement(&mut self) {
+        if let Some(keyed) = &mut self.keyed {
+            keyed.has_failed_statement = self.state.transaction.is_some();
+        }
     }
 
     fn has_claim(&self, claim: Claim) -> bool {
@@ -149,7 +150,11 @@ impl<'r> Session<'r> {
         if let Some(error) = self.keyed.as_ref().and_then(|keyed| keyed.stopped_by.clone()) {
             return Err(error);
         }
-        if let Some(keyed) = self.keyed.as_mut().filter(|_| kind != RequestKind::Query) {
+        if let Some(keyed) = self
+            .keyed
+            .as_mut()
+            .filter(|keyed| kind != RequestKind::Query || keyed.is_precondition)
+        {
             Box::pin(keyed.confirm_leader(self.service, self.caller)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
@@ -366,7 +371,7 @@ impl<'r> Session<'r> {
         if let Some(keyed) = &mut self.keyed {
             // The previous transaction is still unclaimed if a first attempt has rolled it back.
             keyed.claim_transaction(self.service, self.caller).await?;
-            keyed.claim = Claim::Granted;
+            (keyed.claim, keyed.has_failed_statement) = (Claim::Granted, false);
         }
         let served = self.service.begin(self.caller, begin).await?;
         let mut token = served.response.token;
@@ -475,9 +480,7 @@ impl<'r> Session<'r> {
         }
         let is_aborted = self.state.is_aborted || self.has_claim(Claim::Denied);
         if let Some(keyed) = self.keyed.as_mut().filter(|_| !is_aborted) {
-            // Only a first attempt can still be unclaimed here, and it never adopts another attempt's transaction.
-            keyed.claim_transaction(self.service, self.caller).await?;
-            keyed.has_effects = true;
+            keyed.prepare_commit(self.service, self.caller).await?;
         }
         let committed = if is_aborted {
             self.close().await;

@@ -70,6 +70,8 @@ pub struct ExecutedEntry {
     /// The running hash of the results of all entries up to and including this entry. Replicas compare this hash to
     /// detect divergence.
     pub effect: u64,
+    /// Whether the reply contains rows that can differ between nodes, e.g. from `PRAGMA page_count`.
+    pub has_node_local_rows: bool,
 }
 
 /// The outcome of one attempt to execute an entry.
@@ -138,6 +140,8 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
+    /// Set if the result of any statement so far can differ between nodes.
+    pub(super) is_node_local: bool,
 }
 
 /// The result of a statement. Node failures are reported separately (invariant D4).
@@ -152,6 +156,17 @@ pub(super) struct StatementTraits {
     pub(super) is_read: bool,
     /// Whether another statement follows in the same SQL string.
     pub(super) has_more: bool,
+}
+
+impl StatementTraits {
+    /// Returns whether the statement's result can differ between nodes. A schema change does not count. DROP TABLE, for
+    /// example, reads root page numbers internally but does not return them to the client.
+    pub(super) fn is_node_local(self) -> bool {
+        let reads_local_state = self
+            .flags
+            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
+        self.is_explain || reads_local_state && !self.flags.has(StatementFlags::SCHEMA)
+    }
 }
 
 /// Manages the savepoints around the statements of a SQL string.
@@ -290,6 +305,7 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
+            is_node_local: false,
             state,
         };
         executor.set_counters(counters);
@@ -400,7 +416,9 @@ impl<'a> EntryExecutor<'a> {
                 reply
             }
         };
+        let has_rows = |result: &StatementResult| matches!(result.kind, Some(OutcomeKind::Rows(_)));
         ExecutedEntry {
+            has_node_local_rows: self.is_node_local && reply.outcomes.iter().any(has_rows),
             reply,
             effect: self.effect_hash.finish(),
         }

@@ -365,6 +365,7 @@ impl<'a> ScriptRun<'a> {
     fn build_result(&mut self, error: Option<SqlError>) -> ExecutedEntry {
         let Some(error) = error else {
             return ExecutedEntry {
+                has_node_local_rows: false,
                 reply: build_reply(self.last_result.take()),
                 effect: self.state.effect,
             };
@@ -373,6 +374,7 @@ impl<'a> ScriptRun<'a> {
         effect_hash.add_error(error.primary_code());
         self.state.effect = self.initial_effect;
         ExecutedEntry {
+            has_node_local_rows: false,
             reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error)))),
             effect: effect_hash.finish(),
         }

@@ -297,12 +297,7 @@ impl ExecutionSummary {
     fn record_statement(&mut self, info: StatementTraits) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
-        // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but
-        // does not return them to the client.
-        let is_node_local = info
-            .flags
-            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
-        self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
+        self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
     }
 }
@@ -389,6 +384,7 @@ impl DatabaseWriter {
             rows_affected: after.changes,
         });
         Ok(ReplayOutcome::Committed(ExecutedEntry {
+            has_node_local_rows: false,
             reply: WriteReply::default(),
             effect: effect_hash.finish(),
         }))
@@ -401,6 +397,7 @@ fn make_conflict_result(effect: u64) -> ExecutedEntry {
     let mut effect_hash = EffectHash::new(effect);
     effect_hash.add_error(SQLITE_BUSY);
     ExecutedEntry {
+        has_node_local_rows: false,
         reply: WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE),
         effect: effect_hash.finish(),
     }

@@ -312,7 +312,11 @@ impl DatabaseWriter {
             wanted = wanted.overridden_by(session);
             if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
                 let (reply, effect) = (error.into(), self.state.effect);
-                return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
+                return Ok(AttemptOutcome::Done(ExecutedEntry {
+                    has_node_local_rows: false,
+                    reply,
+                    effect,
+                }));
             }
         }
         engine.apply_settings(wanted)?;
@@ -384,6 +388,7 @@ impl DatabaseWriter {
             outcomes.push(StatementResult::new(kind));
         }
         Ok(ExecutedEntry {
+            has_node_local_rows: false,
             reply: WriteReply {
                 outcomes,
                 error: None,

@@ -57,6 +57,7 @@ const FORWARD_REPLIES_MAX: usize = 1024;
 
 const REPLY_NOT_STORED_MESSAGE: &str =
     "this request was already executed, but its response is not stored; check the data to see whether it succeeded";
+const RESULTS_TOO_LARGE_REASON: &str = "its results are too large to store for a retry";
 const KEY_TOO_OLD_MESSAGE: &str =
     "could not determine whether this request was applied: its idempotency key is too old";
 
@@ -168,7 +169,7 @@ impl IdempotencyKeys {
                 }
                 let cached = match reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
                     true => reply.clone(),
-                    false => reply.without_results(),
+                    false => reply.without_results(RESULTS_TOO_LARGE_REASON),
                 };
                 self.replies.push_back((*key, cached));
                 Ok(())
@@ -407,7 +408,7 @@ fn store_client_key(
 fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
     let mut bytes = without_timings(reply).encode_to_vec();
     if bytes.len() > STORED_REPLY_BYTES_MAX {
-        bytes = reply.without_results().encode_to_vec();
+        bytes = reply.without_results(RESULTS_TOO_LARGE_REASON).encode_to_vec();
     }
     // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
     // the replies between them use.

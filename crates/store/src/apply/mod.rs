@@ -688,7 +688,11 @@ impl Applier {
             self.record_maintenance(write);
         }
         let reply = with_entry_index(executed.reply, entry);
-        self.store_key(entry, write.key.as_ref(), &reply)?;
+        // The reply to a client key is replicated state, so it must be the same on every node (invariant D3).
+        let origin = write.key.as_ref().and_then(|key| key.origin.as_ref());
+        let summary = (executed.has_node_local_rows && matches!(origin, Some(command::request::KeyOrigin::Client(_))))
+            .then(|| reply.without_results("its results differ between nodes and are not stored for a retry"));
+        self.store_key(entry, write.key.as_ref(), summary.as_ref().unwrap_or(&reply))?;
         Ok(EntryOutcome::Applied(reply))
     }
 

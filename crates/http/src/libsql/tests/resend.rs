@@ -329,3 +329,38 @@ async fn a_resend_cannot_commit_a_transaction_that_an_earlier_attempt_rolled_bac
     let rows = execute_sql(&server, "SELECT * FROM later", json!([])).await;
     assert_eq!(rows["rows"], json!([]));
 }
+
+#[tokio::test]
+async fn a_resend_writes_nothing_if_a_statement_of_the_committed_transaction_failed() {
+    let server = start_server().await;
+    let rejected_commit = "BEGIN; CREATE TEMP TABLE c(a); COMMIT; INSERT INTO t VALUES(1); DROP TABLE c; COMMIT";
+    let steps = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO missing VALUES(1)", Value::Null),
+        batch_step("INSERT INTO t VALUES(2)", Value::Null),
+        batch_step("COMMIT", Value::Null),
+        batch_step("DELETE FROM t", json!({ "type": "ok", "step": 1 })),
+    ];
+    for (key, requests) in [
+        ("commit", rejected_commit.split("; ").map(execute).collect()),
+        ("insert", vec![json!({ "type": "batch", "batch": { "steps": steps } })]),
+    ] {
+        let body = json!({ "requests": requests });
+        assert_eq!(send_pipeline(&server, key, "first", &body).await.0, 200);
+        let (status, response) = send_pipeline(&server, key, "resend", &body).await;
+        assert_eq!((status, &response["code"]), (422, &json!("TRANSACTION_UNKNOWN")));
+    }
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn a_read_that_guards_a_write_may_use_what_only_readers_support() {
+    let server = start_server().await;
+    let script = "PRAGMA integrity_check; SELECT count(*) FROM dbstat; PRAGMA page_count; INSERT INTO t VALUES(1)";
+    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
+    for attempt in ["first", "resend"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(result_types(&response), ["ok"], "{response}");
+    }
+    assert_eq!(read_values(&server).await, "1");
+}

@@ -126,6 +126,16 @@ fn errors_are_stored_but_large_replies_are_not() {
 }
 
 #[test]
+fn rows_that_differ_between_nodes_are_not_stored() {
+    let mut fixture = fixture_with_table();
+    for sql in ["PRAGMA page_count", "EXPLAIN SELECT 1"] {
+        let write = || with_client_key(make_write_request(RequestKind::Request, &[sql]), sql, 1);
+        assert_eq!(error_code(&fixture.apply_write(write())), "");
+        assert_eq!(error_code(&fixture.apply_write(write())), "reply_not_kept", "{sql}");
+    }
+}
+
+#[test]
 fn retried_forwarded_write_runs_once() {
     let mut fixture = fixture_with_table();
     let first = fixture.apply_write(with_forward_key(make_insert(1), 1, 7, 1));
