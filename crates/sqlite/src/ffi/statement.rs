@@ -91,6 +91,8 @@ pub struct CachedStatement<'s> {
     raw: Option<RawStatement>,
     /// The cache key, or `None` if the statement is not cached.
     key: Option<Arc<str>>,
+    /// The connection's [`CachedConnection::cache_version`] when the statement was prepared or taken from the cache.
+    cache_version: i32,
 }
 
 /// One execution of a statement, from binding its parameters to resetting it.
@@ -181,6 +183,7 @@ impl CachedConnection {
                 cached_connection: self,
                 raw: Some(raw),
                 key: Some(key),
+                cache_version: self.cache_version(),
             };
             return Ok((Some(statement), ""));
         }
@@ -191,6 +194,7 @@ impl CachedConnection {
             cached_connection: self,
             raw: Some(raw),
             key,
+            cache_version: self.cache_version(),
         });
         if let Some(statement) = statement.as_mut().filter(|statement| statement.is_explain()) {
             // SQLite does not recompile an EXPLAIN after a schema change, so a cached statement would show a stale
@@ -406,7 +410,10 @@ impl Drop for CachedStatement<'_> {
     fn drop(&mut self) {
         let Some(mut raw) = self.raw.take() else { return };
         raw.reset();
+        // A statement such as DROP VIEW clears the cache while it is in use. If it returned to the cache, its next use
+        // would fail while running, but while being prepared on a replica that has restarted (invariant D3).
         if let Some(key) = self.key.take()
+            && self.cache_version == self.cached_connection.cache_version()
             && raw.is_small_enough_to_cache()
         {
             self.cached_connection.cache.borrow_mut().put(key, raw);

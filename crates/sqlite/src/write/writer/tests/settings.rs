@@ -269,3 +269,17 @@ fn dropping_every_table_in_sqlite_master_succeeds() {
     assert_eq!(db.execute("VACUUM"), "1/1");
     assert_eq!(db.execute("CREATE TABLE t(a)"), "1/1");
 }
+
+#[test]
+fn repeated_schema_change_fails_in_the_same_way_as_after_a_restart() {
+    let mut db = Fixture::new();
+    db.execute("CREATE VIEW v AS SELECT 1");
+    let drop_view = make_write_request(RequestKind::Execute, false, &["DROP VIEW v"]);
+    db.apply(&drop_view);
+    let before_restart = db.apply(&drop_view).outcomes[0].error().cloned();
+    assert!(before_restart.as_ref().is_some_and(|error| error.is_prepare_error));
+    assert_eq!(
+        db.reopen().apply(&drop_view).outcomes[0].error().cloned(),
+        before_restart
+    );
+}
