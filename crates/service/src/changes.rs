@@ -77,15 +77,9 @@ impl Service {
         let is_known =
             |id: &EventId| id.cluster.is_none_or(|cluster| cluster == node.cluster_id()) && id.index <= node.applied();
         if let Some(after) = after.filter(|after| !is_known(after)) {
-            // This node may only be lagging. It may not even have applied the recovery that changed the cluster ID yet.
-            // Catch up with the leader and check again.
-            let linearizable_read = ReadRequest {
-                level: ReadLevel::Linearizable,
-                freshness: None,
-                freshness_strict: false,
-                min_index: 0,
-                timeout: caller.timeout,
-            };
+            // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
+            // with the leader and check again.
+            let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
             node.confirm_read(linearizable_read).await.map_err(|error| {
                 Error::new(
                     FailureKind::Busy,

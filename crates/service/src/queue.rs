@@ -26,6 +26,7 @@ use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
+use common::Backoff;
 use memory::{Reservation, Share};
 use store::error::WriteOutcome;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -55,6 +56,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Delay between attempts to send a batch.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Maximum delay before a discarded request is retried.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
 /// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
@@ -370,6 +374,7 @@ async fn retry_while_discarded(
     identity: &CallerIdentity,
 ) -> QueueResult {
     let (mut resource_retries, mut limit_retries) = (0, 0);
+    let mut backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY_MAX);
     loop {
         let Discarded { error, statements } = match attempt {
             Ok(result) => return result,
@@ -385,7 +390,7 @@ async fn retry_while_discarded(
             _ => return to_failure(&error, NOT_APPENDED),
         };
         record_retry(service, &error);
-        tokio::time::sleep(RETRY_DELAY * (1 << *retries)).await;
+        tokio::time::sleep(backoff.next_delay()).await;
         *retries += 1;
         attempt = propose_batch(service, statements, identity).await;
     }
@@ -449,9 +454,8 @@ async fn propose_batch(
         }
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
         let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
-        // An earlier `resolve_write` call may have aborted the batch without this node receiving the response. A used
-        // key without a stored reply therefore does not prove that the batch was applied.
-        if abort_cause.is_some() && reply.as_ref().is_ok_and(sql::is_reply_not_kept) {
+        // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
+        if abort_cause.is_some() && reply.as_ref().is_ok_and(WriteReply::is_outcome_lost) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
             return Ok(to_failure(&error, OUTCOME_UNKNOWN));
         }
@@ -530,7 +534,7 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         return Ok(QueueResult::Applied(reply.index));
     };
     match failure.code.as_str() {
-        crate::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
+        command::request::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
         NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
         OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
         _ => Ok(QueueResult::Failed {

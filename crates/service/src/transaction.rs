@@ -546,7 +546,8 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
-    /// its outcome cannot be determined yet.
+    /// its outcome cannot be determined yet. [`FailureKind::TransactionAborted`] means that the transaction was rolled
+    /// back, but that the data that it read may have been out of date.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         authorize_token(caller, token)?;
         let end = EndTransaction {
@@ -800,8 +801,9 @@ impl Service {
                 // Wait for any request in progress, which may be a COMMIT.
                 if let Some(transaction) = open.transaction.lock().await.take() {
                     let counters = Some(transaction.counters());
-                    transaction.rollback();
+                    let rolled_back = transaction.rollback(caller.timeout);
                     self.0.transactions.record_end(id, TransactionEnd::RolledBack);
+                    rolled_back.await?;
                     return Ok(TransactionReply {
                         counters,
                         ..TransactionReply::default()

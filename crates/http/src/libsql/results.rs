@@ -14,14 +14,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
-use command::request::{OutcomeKind, RequestFailure, StatementResult, WriteReply};
+use command::request::{OutcomeKind, REPLY_NOT_KEPT, RequestFailure, StatementResult, WriteReply};
 use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
-use service::{
-    Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, REPLY_NOT_KEPT, ResponseBody, TruncatedBody, WriteOutcome,
-};
+use service::{Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, ResponseBody, TruncatedBody, WriteOutcome};
 use sql::StatementKind;
 use tokio::sync::mpsc;
 
@@ -229,6 +227,12 @@ impl ResultWriter {
     /// Returns whether the statement at `index` succeeded.
     pub fn is_ok(&self, index: usize) -> bool {
         matches!(self.outcomes.get(index), Some(Some(Ok(()))))
+    }
+
+    /// Returns whether the statement at `index` succeeded, even if its stored result is gone. A resent batch must take
+    /// the same branch as the attempt that applied the statement.
+    pub fn has_succeeded(&self, index: usize) -> bool {
+        self.is_ok(index) || self.results_not_kept.binary_search(&index).is_ok()
     }
 
     /// Records a statement that did not run.
@@ -590,18 +594,28 @@ fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCo
 /// Adds an outcome for each statement of a request that was appended to the Raft log, but whose reply contains only
 /// `failure` instead of statement results.
 fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
-    let kind = match failure.code.as_str() {
-        REPLY_NOT_KEPT => {
-            for kind in kinds {
-                results.results_not_kept.push(results.outcomes.len());
-                match kind {
-                    StatementKind::Control(_) => results.push_empty_result(),
-                    _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
-                }
+    if let Some(summary) = &failure.summary {
+        let end = results.outcomes.len() + kinds.len();
+        for (_, kind) in kinds
+            .iter()
+            .enumerate()
+            .filter(|(position, _)| summary.has_succeeded(*position))
+        {
+            results.results_not_kept.push(results.outcomes.len());
+            match kind {
+                StatementKind::Control(_) => results.push_empty_result(),
+                _ => results.record_error(HranaError::new("RESPONSE_TOO_LARGE", &failure.message)),
             }
-            return GroupOutcome::Applied;
         }
-        OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
+        let Some(error) = &summary.first_error else {
+            return GroupOutcome::Applied;
+        };
+        results.record_error(HranaError::from_sqlite(error));
+        results.skip_until(end);
+        return GroupOutcome::NotApplied;
+    }
+    let kind = match failure.code.as_str() {
+        REPLY_NOT_KEPT | OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
         _ => FailureKind::Rejected,
     };
     let error = Error {
@@ -628,12 +642,9 @@ pub fn add_request_error(error: Error, kinds: &[StatementKind], results: &mut Re
 
 /// Evaluates a step's condition against the outcomes of the preceding steps.
 pub fn evaluate_condition(condition: &StepCondition, results: &ResultWriter, is_autocommit: bool) -> bool {
-    // A step whose result was not kept is reported as an error, but it was applied. Count it as successful, so that a
-    // resent batch runs the same steps as the original attempt.
-    let has_succeeded = |step: &usize| results.is_ok(*step) || results.results_not_kept.binary_search(step).is_ok();
     match condition {
-        StepCondition::Ok(step) => has_succeeded(step),
-        StepCondition::Error(step) => !has_succeeded(step),
+        StepCondition::Ok(step) => results.has_succeeded(*step),
+        StepCondition::Error(step) => !results.has_succeeded(*step),
         StepCondition::Not(inner) => !evaluate_condition(inner, results, is_autocommit),
         StepCondition::And(all) => all
             .iter()

@@ -40,8 +40,9 @@ pub struct HranaStream<'r> {
     /// been a BEGIN, and the statements that follow a BEGIN must not run outside their transaction.
     rejection: Option<HranaError>,
     is_closed: bool,
-    /// The number of the current request within the pipeline, shifted into the upper 32 bits. Adding the index of a
-    /// batch step gives the step's position, which identifies it if the HTTP request is resent.
+    /// Whether the stream is closed directly after the current request.
+    pub is_closed_next: bool,
+    /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
     request_position: u64,
 }
 
@@ -94,6 +95,7 @@ impl<'r> HranaStream<'r> {
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
             is_closed: false,
+            is_closed_next: false,
             request_position: 0,
         }
     }
@@ -162,6 +164,7 @@ impl<'r> HranaStream<'r> {
     ) -> Result<(), HranaError> {
         self.request_position = self.request_position.wrapping_add(1 << 32);
         self.session.set_position(self.request_position);
+        self.session.set_precondition(false);
         // Many requests complete without waiting for anything, so let other tasks run now and then.
         coop::consume_budget().await;
         if self.rejection.is_none() {
@@ -202,7 +205,20 @@ impl<'r> HranaStream<'r> {
                 write_batch_result(&results, out);
             }
             StreamRequest::Sequence(text) => {
-                for statement in sql::split_statements(&into_text(text)?) {
+                let text = into_text(text)?;
+                // A sequence stops at its first error, so each of its writes depends on the reads before it.
+                let find_last_write = || {
+                    let statements = sql::split_statements(&text).enumerate();
+                    statements
+                        .filter(|(_, each)| is_write(&sql::classify(each)))
+                        .fold(0, |_, (index, _)| index)
+                };
+                let last_write = match self.session.keyed {
+                    Some(_) => run_cpu_bound(text.len() as u64, find_last_write),
+                    None => 0,
+                };
+                for (index, statement) in sql::split_statements(&text).enumerate() {
+                    self.session.set_precondition(index < last_write);
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
@@ -265,7 +281,9 @@ impl<'r> HranaStream<'r> {
         if !has_begin {
             self.run_one(ClassifiedStatement::new("BEGIN")).await?;
         }
-        for statement in group {
+        let count = group.len();
+        for (index, statement) in group.into_iter().enumerate() {
+            self.session.is_last_request = index + 1 == count;
             self.run_group(vec![statement], &mut results).await;
             if !results.is_ok(results.outcomes.len() - 1) {
                 return results.into_json();
@@ -287,17 +305,23 @@ impl<'r> HranaStream<'r> {
         let cost = batch_cost(&steps);
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
+        let last_conditional_write = steps.iter().rposition(|step| step.0.is_some() && is_write_step(step));
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
             self.session.set_position(self.request_position + index as u64);
+            self.session
+                .set_precondition(last_conditional_write.is_some_and(|last| index < last));
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 steps.next();
                 results.record_skipped();
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
-                self.run_atomic_block(block.collect(), results).await;
+                let block = block.collect();
+                self.session.is_last_request = self.is_closed_next && !steps.as_slice().iter().any(is_write_step);
+                self.run_atomic_block(block, results).await;
+                self.session.is_last_request = false;
             } else if let Some((_, statement)) = steps.next() {
                 match statement {
                     Ok(statement) => drop(self.run_group(vec![statement], results).await),
@@ -362,13 +386,17 @@ impl<'r> HranaStream<'r> {
             ..SqlRequest::default()
         };
         let served = self.session.run(kind, sql, RowEncoder::default).await;
-        match served.map(|served| served.response) {
+        let outcome = match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
                 add_reply(&reply, &kinds, results)
             }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
+        };
+        if !results.has_succeeded(results.outcomes.len().saturating_sub(1)) {
+            self.session.record_failed_statement();
         }
+        outcome
     }
 
     /// Describes the first statement of `text`.
@@ -425,6 +453,18 @@ fn batch_cost(steps: &[BatchStep]) -> u64 {
 
 /// A batch step's condition, and its statement or the reason why the statement is invalid.
 type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
+
+fn is_write_step((_, statement): &ValidatedStep) -> bool {
+    statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
+}
+
+/// Returns whether a statement of this kind may change the database.
+fn is_write(kind: &StatementKind) -> bool {
+    matches!(
+        kind,
+        StatementKind::Insert | StatementKind::UpdateOrDelete | StatementKind::CreateTemp | StatementKind::Other
+    )
+}
 
 /// Returns how many of `steps` form a block that can run as one atomic request, if they start with such a block.
 /// `first_index` is the position of `steps[0]` in its batch. The block must have this form:

@@ -41,8 +41,7 @@ pub struct StatementError {
 pub struct StatementBatch<'t> {
     /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Whether this batch is the only SQL that the shell will send. Such a batch is sent without session headers, which
-    /// allows it to use TEMP tables without BEGIN.
+    /// Whether the shell sends no other SQL. Such a batch needs no session, so it can leave TEMP tables behind.
     pub is_whole_session: bool,
     /// The script position of each statement. Empty if all statements are at the session's current position.
     pub locations: &'t [Option<Location>],
@@ -115,7 +114,7 @@ pub fn send_load_request(
     session: &Session,
     request: &OutgoingRequest<'_>,
 ) -> Result<Result<Value, String>, ClientError> {
-    let response = session.client.send(request)?.error_for_status()?.json()?;
+    let response = session.client.fetch(request)?.json()?;
     session.schema.invalidate();
     if let Some(error) = response["error"].as_str() {
         return Err(ClientError::Request(error.to_owned()));
@@ -201,10 +200,7 @@ fn report_statement_errors(
         session.record_error();
     }
     for error in errors {
-        // The server returns `SQLITE_MISUSE` if a TEMP table would not outlive its request or transaction. Abort the
-        // script even if it normally continues after errors. Otherwise, a script that copied a table into the TEMP
-        // table could drop the original next, and lose the data.
-        session.is_aborted |= error.code == "SQLITE_MISUSE" && session.source != InputSource::Terminal;
+        session.stop_if_temp_table_is_lost(&error.code);
         if let Some(location) = batch.locations.get(error.position) {
             session.location.clone_from(location);
         }
@@ -383,14 +379,7 @@ fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -
         .map(|(_, end)| &statement[..*end]);
     let prefixes: Vec<&str> = prefixes.collect();
     let request = OutgoingRequest::post("db/sql", make_json_body(&prefixes)).with_timeout(RequestTimeout::Short);
-    let response = session
-        .client
-        .send(&request)
-        .ok()?
-        .error_for_status()
-        .ok()?
-        .json()
-        .ok()?;
+    let response = session.client.fetch(&request).ok()?.json().ok()?;
     let fails = |result: &Value| {
         result["error"]
             .as_str()

@@ -274,8 +274,8 @@ fn commit(session: &mut Session) -> Result<(), ClientError> {
         }
     };
     session.transaction.has_failed = true;
-    // If COMMIT fails because of a deferred foreign key violation, the transaction stays open. A user could fix the
-    // violation and commit again, but a script cannot, so roll back a script's transaction.
+    session.stop_if_temp_table_is_lost(response["sqlite_code"].as_str().unwrap_or_default());
+    // A deferred foreign key violation or a TEMP table leaves the transaction open, but a script cannot repair it.
     if session.transaction.script_syntax.is_some() && session.transaction.token().is_some() {
         session.transaction.abort(&session.client, "");
         session.transaction.state = State::Direct;

@@ -66,6 +66,8 @@ pub struct CachedConnection {
     reservation: RefCell<Reservation>,
     /// Upper estimate of how much the memory usage has changed since the last measurement.
     unmeasured_bytes: Cell<u64>,
+    /// Number of calls to [`Self::clear_cache`], which wraps around.
+    cache_version: Cell<i32>,
 }
 
 #[derive(Default)]
@@ -91,6 +93,8 @@ pub struct CachedStatement<'s> {
     raw: Option<RawStatement>,
     /// The cache key, or `None` if the statement is not cached.
     key: Option<Arc<str>>,
+    /// The connection's [`CachedConnection::cache_version`] when the statement was prepared or taken from the cache.
+    cache_version: i32,
 }
 
 /// One execution of a statement, from binding its parameters to resetting it.
@@ -118,6 +122,7 @@ impl CachedConnection {
             retained: Cell::new(0),
             reservation: RefCell::new(Reservation::new(Share::Caches)),
             unmeasured_bytes: Cell::new(u64::MAX),
+            cache_version: Cell::new(0),
         }
     }
 
@@ -181,6 +186,7 @@ impl CachedConnection {
                 cached_connection: self,
                 raw: Some(raw),
                 key: Some(key),
+                cache_version: self.cache_version(),
             };
             return Ok((Some(statement), ""));
         }
@@ -191,6 +197,7 @@ impl CachedConnection {
             cached_connection: self,
             raw: Some(raw),
             key,
+            cache_version: self.cache_version(),
         });
         if let Some(statement) = statement.as_mut().filter(|statement| statement.is_explain()) {
             // SQLite does not recompile an EXPLAIN after a schema change, so a cached statement would show a stale
@@ -234,6 +241,20 @@ impl CachedConnection {
     /// Finalizes all cached statements.
     pub fn clear_cache(&self) {
         self.cache.borrow_mut().clear();
+        self.cache_version.set(self.cache_version.get().wrapping_add(1));
+    }
+
+    /// Returns a number that changes whenever the cache is cleared, e.g. after a schema change.
+    pub(crate) fn cache_version(&self) -> i32 {
+        self.cache_version.get()
+    }
+
+    /// Returns whether the cache contains `sql` as a client's statement, as opposed to an internal one.
+    pub(crate) fn has_cached_user_statement(&self, sql: &str) -> bool {
+        let cache = self.cache.borrow();
+        cache
+            .get(sql)
+            .is_some_and(|raw| raw.tag != Some(INTERNAL_STATEMENT_TAG))
     }
 
     fn prepare_raw<'q>(&self, sql: &'q str, persistent: bool) -> Result<(Option<RawStatement>, &'q str), SqlError> {
@@ -396,7 +417,10 @@ impl Drop for CachedStatement<'_> {
     fn drop(&mut self) {
         let Some(mut raw) = self.raw.take() else { return };
         raw.reset();
+        // A statement such as DROP VIEW clears the cache while it is in use. If it returned to the cache, its next use
+        // would fail while running, but while being prepared on a replica that has restarted (invariant D3).
         if let Some(key) = self.key.take()
+            && self.cache_version == self.cached_connection.cache_version()
             && raw.is_small_enough_to_cache()
         {
             self.cached_connection.cache.borrow_mut().put(key, raw);

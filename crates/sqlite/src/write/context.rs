@@ -24,7 +24,7 @@ pub(super) const MODULE_PRAGMA_TABLES: [&str; 3] = ["pragma_data_version", "prag
 ///
 /// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the start of
 /// the log entry or from its PRAGMA until the end of the entry, even if the SQL string that contains the PRAGMA is
-/// rolled back. Between entries, the connection always uses the cluster-wide settings, so that apply is deterministic
+/// rolled back. Every entry starts with the cluster-wide settings, so that apply is deterministic
 /// (invariant D3). See [`Engine::apply_settings`](crate::write::engine::Engine::apply_settings).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EnabledSettings(pub(crate) u8);
@@ -247,10 +247,8 @@ impl WriterContext {
     /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
     /// replica, but fail on a replica that applies it in a separate transaction.
     pub(crate) fn needs_own_transaction(&self) -> bool {
-        let has_enforced_foreign_keys =
-            self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
         self.has_fts3_or_fts4_tables.load(Relaxed)
-            || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
+            || self.has_deferred_foreign_keys.load(Relaxed) && self.has_enforced_foreign_keys.load(Relaxed)
     }
 
     /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.

@@ -27,6 +27,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
+use command::error::SQLITE_MISUSE;
 use command::fault;
 use command::request::{
     OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
@@ -53,6 +54,8 @@ const FTS_RANK_IN_WRITE_MESSAGE: &str =
     "a write cannot use FTS5 ranks, because their floating-point values can differ between CPUs";
 const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, send PRAGMA \
      foreign_keys=OFF before DROP TABLE in the same request; otherwise delete this table's rows first";
+const TEMP_TABLE_LEFT_MESSAGE: &str = "request rolled back because a TEMP table cannot outlast its transaction; run BEGIN before you create the table, \
+     and drop the table before COMMIT";
 /// Error code for a request that was rolled back because a statement did not meet its condition on the number of
 /// affected rows.
 const CONDITION_FAILED: &str = "condition_failed";
@@ -67,6 +70,8 @@ pub struct ExecutedEntry {
     /// The running hash of the results of all entries up to and including this entry. Replicas compare this hash to
     /// detect divergence.
     pub effect: u64,
+    /// Whether the reply contains rows that can differ between nodes, e.g. from `PRAGMA page_count`.
+    pub has_node_local_rows: bool,
 }
 
 /// The outcome of one attempt to execute an entry.
@@ -135,6 +140,8 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
+    /// Set if the result of any statement so far can differ between nodes.
+    pub(super) is_node_local: bool,
 }
 
 /// The result of a statement. Node failures are reported separately (invariant D4).
@@ -149,6 +156,17 @@ pub(super) struct StatementTraits {
     pub(super) is_read: bool,
     /// Whether another statement follows in the same SQL string.
     pub(super) has_more: bool,
+}
+
+impl StatementTraits {
+    /// Returns whether the statement's result can differ between nodes. A schema change does not count. DROP TABLE, for
+    /// example, reads root page numbers internally but does not return them to the client.
+    pub(super) fn is_node_local(self) -> bool {
+        let reads_local_state = self
+            .flags
+            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
+        self.is_explain || reads_local_state && !self.flags.has(StatementFlags::SCHEMA)
+    }
 }
 
 /// Manages the savepoints around the statements of a SQL string.
@@ -288,6 +306,7 @@ impl<'a> EntryExecutor<'a> {
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
+            is_node_local: false,
             state,
         };
         executor.set_counters(counters);
@@ -343,12 +362,29 @@ impl<'a> EntryExecutor<'a> {
         if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
             self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
-        let has_temp_table = self.request.session.is_some() && self.has_temp_table()?;
-        if let Some(last) = self.outcomes.last_mut() {
-            last.has_temp_table = has_temp_table;
+        if self.request.session.is_some_and(|session| !session.is_last_request) && self.has_temp_table()? {
+            return Ok(self.reject_leftover_temp_table(atomic));
         }
         self.store_counters();
         Ok(AttemptOutcome::Done(self.into_executed_entry(request_error)))
+    }
+
+    /// Rolls back the whole entry, because the session's next request could rely on a TEMP table that no longer exists.
+    /// An atomic request fails at its last unit, which is typically COMMIT. In any other request, every unit fails.
+    fn reject_leftover_temp_table(mut self, is_atomic: bool) -> AttemptOutcome {
+        let failed_count = if is_atomic { 1 } else { self.outcomes.len() };
+        let error = SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_LEFT_MESSAGE);
+        let error = truncate_error_for_reply(error, failed_count);
+        for result in self.outcomes.iter_mut().rev().take(failed_count) {
+            *result = StatementResult::new(OutcomeKind::Error(error.clone()));
+        }
+        self.effect_hash.add_request_failure();
+        let counters = self.counters();
+        let executed = self.into_executed_entry(None);
+        AttemptOutcome::RolledBack(RetryState {
+            finished: Some(Box::new(FinishedEntry { executed, counters })),
+            ..RetryState::default()
+        })
     }
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
@@ -381,7 +417,9 @@ impl<'a> EntryExecutor<'a> {
                 reply
             }
         };
+        let has_rows = |result: &StatementResult| matches!(result.kind, Some(OutcomeKind::Rows(_)));
         ExecutedEntry {
+            has_node_local_rows: self.is_node_local && reply.outcomes.iter().any(has_rows),
             reply,
             effect: self.effect_hash.finish(),
         }

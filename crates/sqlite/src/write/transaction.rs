@@ -91,6 +91,7 @@ pub(crate) struct TimedStatement<'a> {
 }
 
 /// The state that a transaction keeps between statements.
+#[derive(Clone)]
 pub(crate) struct TransactionRun {
     /// Holds the session's change counters. The other fields of [`ReplicaState`] are unused.
     state: ReplicaState,
@@ -297,12 +298,7 @@ impl ExecutionSummary {
     fn record_statement(&mut self, info: StatementTraits) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
-        // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but
-        // does not return them to the client.
-        let is_node_local = info
-            .flags
-            .has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
-        self.is_node_local = info.is_explain || is_node_local && !info.flags.has(StatementFlags::SCHEMA);
+        self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
     }
 }
@@ -349,16 +345,15 @@ impl DatabaseWriter {
             total_changes: transaction.total_changes,
         };
         let mut run = TransactionRun::new(before, false);
-        let settings = self.settings();
         let engine = self.engine();
-        engine.apply_settings(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
+        engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.allows_savepoints.store(true, Relaxed);
         let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
         let is_committed = (engine.cached_connection).with_memory_limit(self.limits().entry_memory_max, replay);
         engine.context.allows_savepoints.store(false, Relaxed);
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
-        engine.apply_settings(settings)?;
+        self.restore_settings()?;
         let is_committed = is_committed?;
         let is_rolled_back = engine.is_rolled_back();
         let effect = self.state().effect;
@@ -390,6 +385,7 @@ impl DatabaseWriter {
             rows_affected: after.changes,
         });
         Ok(ReplayOutcome::Committed(ExecutedEntry {
+            has_node_local_rows: false,
             reply: WriteReply::default(),
             effect: effect_hash.finish(),
         }))
@@ -402,6 +398,7 @@ fn make_conflict_result(effect: u64) -> ExecutedEntry {
     let mut effect_hash = EffectHash::new(effect);
     effect_hash.add_error(SQLITE_BUSY);
     ExecutedEntry {
+        has_node_local_rows: false,
         reply: WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE),
         effect: effect_hash.finish(),
     }

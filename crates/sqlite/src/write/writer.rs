@@ -71,10 +71,12 @@ pub struct DatabaseWriter {
     state: ReplicaState,
     /// The `sqlite_quorlite` row as of the last commit.
     committed: ReplicaState,
-    /// The settings that each entry starts with, including uncommitted changes. The connection is reset to these
-    /// settings after each entry.
+    /// The settings that each entry starts with, including uncommitted changes.
     settings: EnabledSettings,
     committed_settings: EnabledSettings,
+    /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key, but
+    /// a loaded file can contain one.
+    references_system_table: bool,
     /// The position of the last applied entry whose effects are known to be fsynced.
     durable_position: Option<Position>,
     last_closed: LastClosedBy,
@@ -116,6 +118,7 @@ impl DatabaseWriter {
         let mut writer = Self {
             settings,
             committed_settings: settings,
+            references_system_table: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
             options: options.clone(),
@@ -130,6 +133,7 @@ impl DatabaseWriter {
             wal_frames_at_open: 0,
         };
         writer.engine().scan_schema()?;
+        writer.references_system_table = writer.engine().references_system_table()?;
         let opened = connection::wal_state(writer.cached_connection.connection());
         writer.wal_frames_at_open = opened.map_or(u32::MAX, |wal| wal.frames());
         Ok(writer)
@@ -231,7 +235,7 @@ impl DatabaseWriter {
         self.context.schema_changed.store(false, Relaxed);
         self.context.has_enforced_foreign_keys.store(false, Relaxed);
         // Restoring the settings after the previous entry may have failed because the disk was full.
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         engine.run_internal("BEGIN IMMEDIATE")?;
         if self.captures_changes() {
             engine.run_internal(savepoints::JOIN_TRANSACTION_SQL)?;
@@ -306,14 +310,19 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        let mut wanted = self.settings;
         if let Some(session) = &request.session {
-            let wanted = self.settings.overridden_by(session);
+            wanted = wanted.overridden_by(session);
             if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
                 let (reply, effect) = (error.into(), self.state.effect);
-                return Ok(AttemptOutcome::Done(ExecutedEntry { reply, effect }));
+                return Ok(AttemptOutcome::Done(ExecutedEntry {
+                    has_node_local_rows: false,
+                    reply,
+                    effect,
+                }));
             }
-            engine.apply_settings(wanted)?;
         }
+        engine.apply_settings(wanted)?;
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, || {
@@ -321,7 +330,7 @@ impl DatabaseWriter {
             });
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         outcome
     }
 
@@ -339,9 +348,10 @@ impl DatabaseWriter {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
+        engine.apply_settings(self.settings)?;
         let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
         let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
-        engine.apply_settings(self.settings)?;
+        self.restore_settings()?;
         outcome
     }
 
@@ -381,6 +391,7 @@ impl DatabaseWriter {
             outcomes.push(StatementResult::new(kind));
         }
         Ok(ExecutedEntry {
+            has_node_local_rows: false,
             reply: WriteReply {
                 outcomes,
                 error: None,
@@ -588,6 +599,17 @@ impl DatabaseWriter {
     pub(crate) fn without_authorizer<T>(&self, read: impl FnOnce(&Connection) -> T) -> T {
         self.engine()
             .without_authorizer(|cached_connection| read(cached_connection.connection()))
+    }
+
+    /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
+    /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
+    /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
+    pub(super) fn restore_settings(&self) -> Result<(), Error> {
+        if self.references_system_table {
+            return self.engine().apply_settings(self.settings);
+        }
+        let is_enforced = self.context.settings().has(Setting::ForeignKeys);
+        (self.engine()).apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
     }
 
     /// Returns the settings that each entry starts with.

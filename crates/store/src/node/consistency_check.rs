@@ -31,7 +31,7 @@ use crate::health::{HealthReport, describe_hash_kind};
 use crate::member::{ClusterMember, NodeId, Peer};
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
-use crate::raft::control::HealthPoller;
+use crate::raft::control::{self, HealthPoller};
 use crate::raft::{RaftNode, snapshot};
 
 #[cfg(test)]
@@ -162,6 +162,7 @@ impl HealthMonitor {
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
         self.step_down_and_resync(inner).await;
+        reset_feed_if_pending(&inner.raft_node).await;
         let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
         self.verify_if_due(inner, is_requested).await;
     }
@@ -212,7 +213,7 @@ impl HealthMonitor {
         if own_report.quarantine.is_none() {
             state_hashes.insert(inner.peer.id, own_report.state_hashes);
         }
-        let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+        let voters = members.iter().filter(|member| member.is_active_voter());
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
         let result = compare_hashes(&QuorumView::new(voters, &copies), &state_hashes);
         self.report_quarantines(inner, members, reports);
@@ -329,10 +330,24 @@ impl HealthMonitor {
     }
 }
 
-/// Updates the restrictions on proposed writes from the peers' reports: the voters' memory limits, and the list of
-/// requests that have recently crashed a leader.
+/// Asks the leader to reset the change feed if a snapshot has ended this node's quarantine. After a failure, the next
+/// consistency check tries again.
+async fn reset_feed_if_pending(raft_node: &RaftNode) {
+    let health = &raft_node.progress.health;
+    let count = health.pending_feed_reset.count();
+    if count == 0 || health.quarantine.is_active() {
+        return;
+    }
+    let Some(leader) = raft_node.leader() else { return };
+    match control::request_feed_reset(raft_node, &leader).await {
+        Ok(()) => health.pending_feed_reset.clear(count),
+        Err(error) => warn!(%error, "could not reset the change feed after this node's quarantine; will retry"),
+    }
+}
+
+/// Passes on what the peers' reports imply for the writes that this node may propose.
 fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
-    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+    let voters = members.iter().filter(|member| member.is_active_voter());
     let own_limit = inner.config.limits.entry_memory_max;
     let memory_limit = |member: &ClusterMember| {
         reports
@@ -362,9 +377,8 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
     let Some((index, since)) = applying.filter(|_| progress.apply_wait.reason().is_none()) else {
         return;
     };
-    let voters = members.iter().filter(|member| member.voter && !member.catching_up);
-    // Ignore voters that have restarted or resynced since applying the entry, because their reported apply time does
-    // not cover it.
+    let voters = members.iter().filter(|member| member.is_active_voter());
+    // A voter that has restarted or resynced since the entry does not know how long the entry took.
     let slowest_peer = voters
         .filter_map(|member| reports.get(&member.peer.id))
         .filter(|report| report.opened_at_index < index && index <= report.applied && report.quarantine.is_none())

@@ -101,16 +101,21 @@ async fn a_transaction_within_one_request_commits_once() {
 #[tokio::test]
 async fn a_late_attempt_cannot_apply_a_write_that_the_client_saw_skipped() {
     let server = start_server().await;
+    // A read inside a transaction is not logged, so the attempts can take different branches.
     let steps = [
+        batch_step("BEGIN", Value::Null),
         batch_step("SELECT * FROM later", Value::Null),
-        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 0 })),
+        batch_step("ROLLBACK", Value::Null),
+        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 1 })),
     ];
     let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
     let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
     let results = &response["results"][0]["response"]["result"]["step_results"];
-    assert_eq!(*results, json!([null, null]), "{response}");
+    assert!(results[2].is_object() && results[3].is_null(), "{response}");
     execute_sql(&server, "CREATE TABLE later(a)", json!([])).await;
-    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 422);
+    for attempt in ["first", "resend"] {
+        assert_eq!(send_pipeline(&server, "a", attempt, &body).await.0, 422);
+    }
     assert_eq!(read_values(&server).await, "");
     // In the opposite order, the resend must not report that the write was skipped.
     assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 200);
@@ -159,11 +164,15 @@ async fn resolving_a_request_executes_nothing() {
     let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
     let first = send_pipeline(&server, "applied", "first", &body).await;
     assert_eq!(send_pipeline(&server, "applied", "resolve", &body).await, first);
-    let (status, response) = send_pipeline(&server, "lost", "resolve", &body).await;
-    assert_eq!((status, &response["code"]), (422, &json!("SQLITE_INTERRUPT")));
-    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
     let query = json!({ "requests": [execute("SELECT 1")] });
-    assert_eq!(send_pipeline(&server, "read", "resolve", &query).await.0, 422);
+    for (key, body) in [("lost", &body), ("lost", &body), ("read", &query)] {
+        let (_, response) = send_pipeline(&server, key, "resolve", body).await;
+        assert_eq!(
+            response["results"][0]["error"]["code"], "SQLITE_INTERRUPT",
+            "{response}"
+        );
+    }
+    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
     assert_eq!(read_values(&server).await, "1");
 }
 
@@ -199,6 +208,161 @@ async fn a_resent_batch_does_not_take_the_failure_branch_of_a_committed_transact
         let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
         let results = &response["results"][0]["response"]["result"]["step_results"];
         assert!(results[2].is_object() && results[3].is_null(), "{response}");
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_resent_batch_reports_its_true_outcome_if_its_results_were_too_large_to_store() {
+    let server = start_server().await;
+    let large = "INSERT INTO t VALUES(7) RETURNING zeroblob(20000)";
+    for (key, last, values) in [("failed", "SELECT * FROM missing", ""), ("committed", "SELECT 1", "7")] {
+        let batch = make_transaction_batch("SELECT 1", &[large, last], "SELECT last_insert_rowid()");
+        let body = json!({ "requests": batch });
+        let (_, first) = send_pipeline(&server, key, "first", &body).await;
+        let (_, resent) = send_pipeline(&server, key, "resend", &body).await;
+        let [first, resent] = [&first, &resent].map(|response| &response["results"][0]["response"]["result"]);
+        assert_eq!(resent["step_errors"][2]["code"], "RESPONSE_TOO_LARGE", "{resent}");
+        assert_eq!(resent["step_results"][4].is_object(), key == "committed", "{resent}");
+        // COMMIT, ROLLBACK and the final query.
+        for step in 4..=6 {
+            assert_eq!(resent["step_results"][step], first["step_results"][step], "{resent}");
+        }
+        if key == "failed" {
+            assert_eq!(resent["step_errors"][3], first["step_errors"][3]);
+        }
+        assert_eq!(read_values(&server).await, values);
+    }
+}
+
+#[tokio::test]
+async fn resolving_a_partly_applied_request_reports_the_outcome_of_each_statement() {
+    let server = start_server().await;
+    // Step 2 fails only when the request is resolved. The first attempt therefore ends early, as if its node had failed.
+    let if_resolving = |sql| batch_step(sql, json!({ "type": "error", "step": 2 }));
+    let steps = [
+        batch_step("INSERT INTO t VALUES(1)", Value::Null),
+        batch_step("BEGIN READONLY", Value::Null),
+        batch_step("SELECT 1", Value::Null),
+        batch_step("ROLLBACK", Value::Null),
+        if_resolving("INSERT INTO t VALUES(2)"),
+        if_resolving("BEGIN"),
+        if_resolving("INSERT INTO t VALUES(3)"),
+        if_resolving("COMMIT"),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 200);
+    for _ in 0..2 {
+        let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
+        let result = &response["results"][0]["response"]["result"];
+        assert_eq!(result["step_results"][0]["affected_row_count"], 1, "{response}");
+        let codes = [4, 6, 7].map(|step| result["step_errors"][step]["code"].as_str().unwrap());
+        assert_eq!(
+            codes,
+            ["SQLITE_INTERRUPT", "TRANSACTION_TIMEOUT", "TRANSACTION_TIMEOUT"]
+        );
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_read_that_guards_a_write_has_the_same_result_in_every_attempt() {
+    let server = start_server().await;
+    let script = ["SELECT count(*) FROM old", "DROP TABLE old", "INSERT INTO t VALUES(1)"];
+    let steps = [
+        batch_step(script[0], Value::Null),
+        batch_step(script[1], json!({ "type": "ok", "step": 0 })),
+        batch_step(script[2], json!({ "type": "ok", "step": 1 })),
+    ];
+    for (key, request) in [
+        ("batch", json!({ "type": "batch", "batch": { "steps": steps } })),
+        ("sequence", json!({ "type": "sequence", "sql": script.join(";") })),
+    ] {
+        execute_sql(&server, "CREATE TABLE old(a)", json!([])).await;
+        let body = json!({ "requests": [request] });
+        let first = send_pipeline(&server, key, "first", &body).await;
+        for attempt in ["resend", "resolve"] {
+            assert_eq!(send_pipeline(&server, key, attempt, &body).await, first, "{key}");
+        }
+    }
+    assert_eq!(read_values(&server).await, "1,1");
+}
+
+#[tokio::test]
+async fn a_write_after_a_rollback_is_resent() {
+    let server = start_server().await;
+    let script = "BEGIN; INSERT INTO t VALUES(0); ROLLBACK; BEGIN; ROLLBACK; INSERT INTO t VALUES(1); BEGIN";
+    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
+    let mut baton = Value::Null;
+    for attempt in ["first", "resend", "resend"] {
+        let (status, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(status, 200, "{response}");
+        assert_eq!(result_types(&response), ["ok"], "{response}");
+        baton = response["baton"].clone();
+    }
+    post_pipeline(
+        &server,
+        &baton,
+        json!(["INSERT INTO t VALUES(2)", "COMMIT"].map(execute)),
+    )
+    .await;
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn a_resend_cannot_commit_a_transaction_that_an_earlier_attempt_rolled_back() {
+    let server = start_server().await;
+    let steps = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO later VALUES(1)", Value::Null),
+        batch_step("COMMIT", json!({ "type": "ok", "step": 1 })),
+        batch_step(
+            "ROLLBACK",
+            json!({ "type": "not", "cond": { "type": "ok", "step": 2 } }),
+        ),
+        batch_step("CREATE TABLE later(a)", json!({ "type": "ok", "step": 3 })),
+    ];
+    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
+    for attempt in ["first", "resend"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        let results = &response["results"][0]["response"]["result"]["step_results"];
+        assert!(results[2].is_null() && results[4].is_object(), "{response}");
+    }
+    let rows = execute_sql(&server, "SELECT * FROM later", json!([])).await;
+    assert_eq!(rows["rows"], json!([]));
+}
+
+#[tokio::test]
+async fn a_resend_writes_nothing_if_a_statement_of_the_committed_transaction_failed() {
+    let server = start_server().await;
+    let rejected_commit = "BEGIN; CREATE TEMP TABLE c(a); COMMIT; INSERT INTO t VALUES(1); DROP TABLE c; COMMIT";
+    let steps = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO missing VALUES(1)", Value::Null),
+        batch_step("INSERT INTO t VALUES(2)", Value::Null),
+        batch_step("COMMIT", Value::Null),
+        batch_step("DELETE FROM t", json!({ "type": "ok", "step": 1 })),
+    ];
+    for (key, requests) in [
+        ("commit", rejected_commit.split("; ").map(execute).collect()),
+        ("insert", vec![json!({ "type": "batch", "batch": { "steps": steps } })]),
+    ] {
+        let body = json!({ "requests": requests });
+        assert_eq!(send_pipeline(&server, key, "first", &body).await.0, 200);
+        let (status, response) = send_pipeline(&server, key, "resend", &body).await;
+        assert_eq!((status, &response["code"]), (422, &json!("TRANSACTION_UNKNOWN")));
+    }
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn a_read_that_guards_a_write_may_use_what_only_readers_support() {
+    let server = start_server().await;
+    let script = "PRAGMA integrity_check; SELECT count(*) FROM dbstat; PRAGMA page_count; INSERT INTO t VALUES(1)";
+    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
+    for attempt in ["first", "resend"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(result_types(&response), ["ok"], "{response}");
     }
     assert_eq!(read_values(&server).await, "1");
 }

@@ -1,0 +1,114 @@
+//! Identifies the work of a fork that is short enough to run inline, on the thread that handles the request.
+//!
+//! Handing `UPDATE account SET balance = ? WHERE id = ?` to another thread and back takes longer than running it, and a
+//! transaction holds the write lock all that time. A read that runs inline is interrupted and restarted if it turns out
+//! to be long (see `read::inline`). That is impossible here, because interrupting a write rolls back its transaction.
+//! A statement in a fork is therefore short only if its bytecode contains no loop, which is true of lookups and changes
+//! by a unique key, and of single-row inserts. A statement that encounters a large value is rerun on another thread.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use command::error::SqlError;
+use command::request::{RequestKind, Statement};
+use rusqlite::ffi;
+
+use crate::error::Error;
+use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
+use crate::open;
+use crate::read::inline::{QUANTUM_TIME, has_only_bounded_steps};
+use crate::read::profiles::CostProfile;
+use crate::write::transaction::ForkStatementResult;
+
+/// Opcodes that repeat instructions, run a trigger or a foreign key action, or delete all rows of a table.
+const LOOP_OPCODES: [&str; 6] = ["Next", "Prev", "SorterNext", "Yield", "Program", "Clear"];
+
+/// The address at which every program continues after its final `Goto` instruction, which is not a loop.
+const PROGRAM_BODY_ADDRESS: i64 = 1;
+
+/// Maximum size of a value or row in a statement that runs inline, which bounds the time that each instruction takes.
+const VALUE_BYTES_MAX: i32 = 8 * 1024;
+
+/// A transaction runs no more statements inline once it has executed for this long in total. A larger transaction may
+/// have to write its changed pages to disk in any statement.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(10);
+
+impl ForkPool {
+    /// Like [`Self::open`], but returns `None` if that would be slow, because the pool has no idle connection that has
+    /// already parsed the current schema.
+    pub fn open_inline(&self, options: &ForkOptions) -> Option<Result<Fork, Error>> {
+        let idle = self.take_idle()?;
+        let current = idle.reader.as_ref().and_then(|reader| reader.schema_version().ok());
+        if current.is_some_and(|version| idle.schema_version == Some(version.to_be_bytes())) {
+            return Some(self.open_with(options, Some(idle)));
+        }
+        self.state.lock().idle.push(idle);
+        None
+    }
+}
+
+impl Fork {
+    /// Like [`Self::run`], but returns `None` and has no effect unless `statement` is short.
+    pub fn run_inline(
+        &mut self,
+        statement: &Statement,
+        kind: RequestKind,
+        clock_us: i64,
+        seed: u64,
+    ) -> Option<Result<ForkStatementResult, ForkError>> {
+        let connection = self.connection.as_ref()?;
+        connection.discard_stale_profiles();
+        // After a schema change, any statement that fails makes the connection parse the schema again.
+        let has_changed_schema = connection.context.schema_changed.load(Ordering::Relaxed);
+        if has_changed_schema
+            || self.execution_time > TRANSACTION_TIME_MAX
+            || !connection.profiles.is_short(&statement.sql)
+        {
+            return None;
+        }
+        let limits = open::length_limits(connection.cached_connection.connection()).ok()?;
+        open::set_length_limits(connection.cached_connection.connection(), (VALUE_BYTES_MAX, limits.1)).ok()?;
+        let before = self.run.clone();
+        let outcome = self.run(statement, kind, clock_us, seed);
+        if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {
+            self.has_ended = true;
+            return Some(Err(ForkError::Node(error)));
+        }
+        let is_too_big = |error: &SqlError| error.primary_code() == ffi::SQLITE_TOOBIG;
+        match outcome {
+            // The statement has been rolled back to its savepoint, like any statement that fails.
+            Ok(output) if !output.ended_transaction && output.result.error().is_some_and(is_too_big) => {
+                self.run = before;
+                None
+            }
+            outcome => Some(outcome),
+        }
+    }
+}
+
+impl ForkConnection {
+    /// Records that `sql` has run for `elapsed`.
+    pub(super) fn record_run(&self, sql: &str, elapsed: Duration) {
+        // This excludes several statements in one string, and PRAGMAs, which EXPLAIN would carry out.
+        if !self.cached_connection.has_cached_user_statement(sql) {
+            return;
+        }
+        let measured = match elapsed <= QUANTUM_TIME {
+            true => CostProfile::Short,
+            false => CostProfile::Long,
+        };
+        let is_not_loop = |address, opcode: &str, target| match opcode {
+            "Goto" => target > address || target == PROGRAM_BODY_ADDRESS,
+            _ => !LOOP_OPCODES.contains(&opcode),
+        };
+        let engine = self.engine();
+        let inspect = || engine.without_authorizer(|_| has_only_bounded_steps(engine.connection(), sql, is_not_loop));
+        self.discard_stale_profiles();
+        self.profiles.record_run(sql, measured, inspect);
+    }
+
+    /// The statement cache is cleared whenever the schema or a setting changes, either of which can change bytecode.
+    fn discard_stale_profiles(&self) {
+        self.profiles.set_schema_version(self.cached_connection.cache_version());
+    }
+}
