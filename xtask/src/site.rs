@@ -54,8 +54,11 @@ pub fn build(root: &Path) -> Result<()> {
     copy_pages(root, &site.join("source"))?;
     let index_page =
         fs::read_to_string(root.join(INDEX_PAGE)).with_context(|| format!("could not read {INDEX_PAGE}"))?;
-    fs::write(site.join("source").join(SUMMARY_FILE), render_summary(&index_page))
-        .context("could not write the table of contents")?;
+    fs::write(
+        site.join("source").join(SUMMARY_FILE),
+        render_table_of_contents(&index_page),
+    )
+    .context("could not write the table of contents")?;
     fs::write(site.join("book.toml"), BOOK_CONFIG).context("could not write book.toml")?;
     let mut mdbook = Command::new(find_or_install_mdbook(root)?);
     run_command(mdbook.arg("build").arg(&site))?;
@@ -85,7 +88,7 @@ fn copy_pages(root: &Path, to: &Path) -> Result<()> {
 }
 
 /// Converts the index page to mdBook's table of contents, with links relative to the repository root.
-fn render_summary(index_page: &str) -> String {
+fn render_table_of_contents(index_page: &str) -> String {
     let mut summary = String::from("# Summary\n\n[Quorlite](README.md)\n[All pages](docs/README.md)\n");
     for line in index_page.lines() {
         if let Some(part) = line.strip_prefix("## ") {

@@ -71,8 +71,8 @@ impl AccessControl {
     /// authenticates to other nodes (`-join-as`), or an empty string if none is configured.
     pub fn from_file(path: &Path, node_user: &str) -> Result<Self, Error> {
         let key = Key::generate(HMAC_SHA256, &SystemRandom::new());
-        let key = key.map_err(|_| unreadable_error(path, RngUnavailable.to_string()))?;
-        let text = std::fs::read(path).map_err(|error| unreadable_error(path, error.to_string()))?;
+        let key = key.map_err(|_| unreadable_file_error(path, RngUnavailable.to_string()))?;
+        let text = std::fs::read(path).map_err(|error| unreadable_file_error(path, error.to_string()))?;
         let loaded = LoadedUsers::parse(path, text, node_user, &key)?;
         Ok(Self {
             file: Some(Arc::new(UsersFile {
@@ -520,11 +520,11 @@ impl UsersFile {
     /// because the file is small and at most one request per second reads it.
     fn reload(&self) {
         let text = std::fs::read(&self.path).map_err(|error| error.to_string());
-        let digest = hash_read_result(&text);
+        let digest = hash_content_or_error(&text);
         if self.with_loaded(|loaded| loaded.digest.as_ref() == digest.as_ref()) {
             return;
         }
-        let read = text.map_err(|cause| unreadable_error(&self.path, cause));
+        let read = text.map_err(|cause| unreadable_file_error(&self.path, cause));
         let read = read.and_then(|text| LoadedUsers::parse(&self.path, text, &self.node_user, &self.key));
         let mut loaded = self.loaded.write().unwrap_or_else(PoisonError::into_inner);
         match read {
@@ -571,7 +571,7 @@ impl LoadedUsers {
         Ok(Self {
             users: Arc::new(users),
             node_credentials: node,
-            digest: hash_read_result(&Ok(text)),
+            digest: hash_content_or_error(&Ok(text)),
             error: None,
         })
     }
@@ -586,14 +586,14 @@ pub fn client_network(client: IpAddr) -> IpAddr {
     }
 }
 
-fn hash_read_result(text: &Result<Vec<u8>, String>) -> Digest {
+fn hash_content_or_error(text: &Result<Vec<u8>, String>) -> Digest {
     digest(
         &SHA256,
         text.as_ref().map_or_else(|error| error.as_bytes(), Vec::as_slice),
     )
 }
 
-fn unreadable_error(path: &Path, cause: String) -> Error {
+fn unreadable_file_error(path: &Path, cause: String) -> Error {
     Error::Unreadable {
         path: path.display().to_string(),
         cause,

@@ -58,7 +58,7 @@ pub(crate) fn verify(users: &Users, key: &Key, ticket: &Ticket, now: SystemTime)
     let is_signed =
         |secret_hash| hmac::verify(key, &signed_message(expires_s, &name, &ticket.scope, secret_hash), &tag).is_ok();
     let signer = users
-        .entries_named(&name)
+        .find_entries_by_name(&name)
         .find(|(secret_hash, _)| is_signed(secret_hash));
     signer.map(|(_, grant)| grant.clone())
 }

@@ -258,7 +258,7 @@ impl Users {
 
     /// Returns a pair for each unexpired entry with this username: the hash of the entry's password or token, and the
     /// entry's access rights.
-    pub(crate) fn entries_named<'u>(&'u self, name: &'u str) -> impl Iterator<Item = (&'u str, &'u Grant)> {
+    pub(crate) fn find_entries_by_name<'u>(&'u self, name: &'u str) -> impl Iterator<Item = (&'u str, &'u Grant)> {
         let user = self
             .users
             .get(name)

@@ -81,20 +81,25 @@ impl GoogleBucket {
 
     /// Lists the objects directly under `prefix`.
     pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, StorageError> {
-        self.list_from(prefix, "", usize::MAX).await
+        self.list_starting_at(prefix, "", usize::MAX).await
     }
 
     /// Like [`Self::list`], but returns only names that sort after `after`, and stops once it has found at least
     /// [`LIST_PAGE_SIZE`] objects.
     pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
-        let mut names = self.list_from(prefix, after, LIST_PAGE_SIZE).await?;
+        let mut names = self.list_starting_at(prefix, after, LIST_PAGE_SIZE).await?;
         names.retain(|listed| listed.name.strip_prefix(prefix) != Some(after));
         Ok(names)
     }
 
     /// Lists the objects under `prefix`, starting at the name `first`. Stops once it has found at least `limit`
     /// objects.
-    async fn list_from(&self, prefix: &str, first: &str, limit: usize) -> Result<Vec<ListedObject>, StorageError> {
+    async fn list_starting_at(
+        &self,
+        prefix: &str,
+        first: &str,
+        limit: usize,
+    ) -> Result<Vec<ListedObject>, StorageError> {
         let (mut names, mut page_token) = (Vec::new(), String::new());
         let start = match first.is_empty() {
             true => String::new(),
@@ -107,7 +112,7 @@ impl GoogleBucket {
                 percent_encode(&page_token)
             );
             let response = self
-                .send_with_retries(Method::GET, &self.objects_url(&query), |request| request)
+                .send_with_retries(Method::GET, &self.object_collection_url(&query), |request| request)
                 .await?;
             let listed = parse_json(response).await?;
             let items = listed["items"].as_array().into_iter().flatten();
@@ -303,7 +308,7 @@ impl GoogleBucket {
         }
     }
 
-    fn objects_url(&self, rest: &str) -> String {
+    fn object_collection_url(&self, rest: &str) -> String {
         format!(
             "{}/storage/v1/b/{}/o{rest}",
             self.endpoint,
@@ -312,7 +317,7 @@ impl GoogleBucket {
     }
 
     fn object_url(&self, path: &str, query: &str) -> String {
-        self.objects_url(&format!("/{}{query}", percent_encode(path)))
+        self.object_collection_url(&format!("/{}{query}", percent_encode(path)))
     }
 
     fn upload_url(&self, kind: &str) -> String {

@@ -68,7 +68,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// Completes the error message "could not …" when the downloaded backup cannot be read. The backup is in an anonymous
 /// temporary file, so there is no path to report.
-const READ_OPERATION: &str = "read the downloaded backup";
+const READ_BACKUP_CONTEXT: &str = "read the downloaded backup";
 
 /// A pending restore of a new cluster's initial database.
 #[derive(Debug)]
@@ -262,7 +262,7 @@ async fn is_pristine(node: &Node) -> bool {
 }
 
 fn read_error(error: io::Error) -> AttemptError {
-    AttemptError::Permanent(Error::file(READ_OPERATION)(error))
+    AttemptError::Permanent(Error::file(READ_BACKUP_CONTEXT)(error))
 }
 
 impl From<store::Error> for AttemptError {
@@ -301,13 +301,13 @@ async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usiz
     let what = format!("decompress a backup in {}", dir.display());
     let file = tempfile::tempfile_in(dir).map_err(Error::file(&what))?;
     let decompress = move |reader| decompress_into_file(reader, file);
-    let (file, received) = read_blocking(chunks, &format!("read {}", config.source.describe()), decompress).await?;
+    let (file, received) = consume_download(chunks, &format!("read {}", config.source.describe()), decompress).await?;
     Ok((file.map_err(Error::file(what))?, received))
 }
 
 /// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns the result of `consume` and the number
 /// of bytes received. `what` describes the operation for the error message "could not {what}".
-pub(crate) async fn read_blocking<T: Send + 'static>(
+pub(crate) async fn consume_download<T: Send + 'static>(
     mut download: Download,
     what: &str,
     consume: impl FnOnce(DownloadReader) -> T + Send + 'static,
@@ -394,7 +394,7 @@ fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
     let read = file
         .rewind()
         .and_then(|()| (&*file).take(SQLITE_HEADER_PREFIX_BYTES).read_to_end(&mut header));
-    read.map_err(Error::file(READ_OPERATION))?;
+    read.map_err(Error::file(READ_BACKUP_CONTEXT))?;
     match is_database(&header) {
         true => Ok(()),
         false => Err(Error::Invalid(format!(

@@ -204,7 +204,7 @@ impl Destination {
             "list the objects in the same directory as {}",
             self.describe()
         )))?;
-        Ok(listed.into_iter().map(without_prefix).collect())
+        Ok(listed.into_iter().map(strip_path_prefix).collect())
     }
 
     /// Lists up to [`LIST_PAGE_SIZE`] objects in `dir` whose names sort after `after`, in name order. `dir` is relative
@@ -217,7 +217,7 @@ impl Destination {
             Storage::Directory(directory) => return directory.list_page(dir, after),
         };
         let listed = listed.map_err(Error::bucket(format!("list {}", self.describe_object(dir))))?;
-        Ok(listed.into_iter().map(without_prefix).collect())
+        Ok(listed.into_iter().map(strip_path_prefix).collect())
     }
 
     /// Reads the metadata of the backup called `name`.
@@ -381,7 +381,7 @@ fn open_bucket(kind: &str, sub: &ConfigObject, timeout: Duration) -> ConfigResul
 }
 
 /// Reduces the path of a listed object to its last segment.
-fn without_prefix(listed: ListedObject) -> ListedObject {
+fn strip_path_prefix(listed: ListedObject) -> ListedObject {
     let name = listed.name.rsplit('/').next().unwrap_or_default().to_owned();
     ListedObject { name, ..listed }
 }

@@ -33,7 +33,7 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const PERSIST_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time to wait for the cluster to enable change capture before requesting it again.
-const CAPTURE_TIMEOUT: Duration = Duration::from_secs(10);
+const ENABLE_CAPTURE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delay before retrying after the captured changes could not be read.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -135,7 +135,8 @@ impl CdcSender {
         info!(endpoint = self.config.endpoint.name(), "started change data capture");
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
-            if self.node.is_active_leader() && self.service.enable_change_capture(CAPTURE_TIMEOUT).await.is_ok() {
+            if self.node.is_active_leader() && self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT).await.is_ok()
+            {
                 self.run_as_leader(&mut stop).await;
             }
             tokio::select! {

@@ -209,7 +209,7 @@ impl NodePool {
                 {
                     next_discovery = Instant::now() + DISCOVERY_INTERVAL;
                 }
-                let report = self.discovery_report(&members);
+                let report = self.discovery_log_messages(&members);
                 if last_report != report {
                     report.iter().for_each(|line| log(line));
                     last_report = report;
@@ -227,7 +227,7 @@ impl NodePool {
     }
 
     /// Returns the log messages for a successful discovery of `members`.
-    fn discovery_report(&self, members: &[Member]) -> Vec<String> {
+    fn discovery_log_messages(&self, members: &[Member]) -> Vec<String> {
         let scheme = format!("{}://", self.settings.endpoints.scheme.name());
         let urls = members.iter().map(|member| &member.api_addr);
         let ignored = urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme));

@@ -20,7 +20,7 @@ const BACKOFF_MAX: Duration = Duration::from_millis(200);
 /// Minimum delay after [`AttemptFailure::Lost`]. The other nodes need a moment to notice that the leader has crashed.
 /// Until then, they would forward the retry to the crashed leader, and one crash would count twice toward
 /// [`LOST_ATTEMPTS_MAX`].
-const LOST_BACKOFF_MIN: Duration = Duration::from_millis(100);
+const LOST_ATTEMPT_BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// A request is not executed again after this many attempts have failed with [`AttemptFailure::Lost`].
 const LOST_ATTEMPTS_MAX: u32 = 2;
@@ -72,7 +72,7 @@ pub enum RetryPolicy {
     WithIdempotencyKey,
     /// The request has an idempotency key that only this process uses. After too many lost attempts, the request is no
     /// longer executed, but it can still be sent to look up the outcome of those attempts; see
-    /// [`Retry::must_only_resolve`].
+    /// [`Retry::must_only_look_up_outcome`].
     WithPrivateKey,
     /// A retry is safe only if all earlier attempts definitely had no effect.
     IfNoEffect,
@@ -110,10 +110,10 @@ impl Retry {
         let mut delay = self.backoff.next_delay();
         if failure == AttemptFailure::Lost {
             self.lost_attempts += 1;
-            delay = delay.max(LOST_BACKOFF_MIN);
+            delay = delay.max(LOST_ATTEMPT_BACKOFF_MIN);
         }
         let is_safe = match self.policy {
-            RetryPolicy::Always | RetryPolicy::WithIdempotencyKey => !self.must_only_resolve(),
+            RetryPolicy::Always | RetryPolicy::WithIdempotencyKey => !self.must_only_look_up_outcome(),
             RetryPolicy::WithPrivateKey => true,
             RetryPolicy::IfNoEffect => !self.is_outcome_unknown,
         };
@@ -127,7 +127,7 @@ impl Retry {
     }
 
     /// Returns whether the next attempt must only look up the outcome of earlier attempts, without executing anything.
-    pub fn must_only_resolve(&self) -> bool {
+    pub fn must_only_look_up_outcome(&self) -> bool {
         self.lost_attempts >= LOST_ATTEMPTS_MAX
     }
 }

@@ -725,15 +725,15 @@ impl BootstrapReservation {
         released: Option<&BootstrapAttempt>,
     ) -> ReservationDecision {
         if self.write_failed {
-            return reject_decision("could not write bootstrap reservation file");
+            return make_rejection("could not write bootstrap reservation file");
         }
         if initialized {
-            return reject_decision("the node is already part of a cluster");
+            return make_rejection("the node is already part of a cluster");
         }
         if self.record.joining {
-            return reject_decision("joining a cluster");
+            return make_rejection("joining a cluster");
         }
-        if let Some(error) = self.validation_error(attempt) {
+        if let Some(error) = self.find_attempt_error(attempt) {
             return ReservationDecision::Reject(error);
         }
         let Some(existing) = &self.record.reservation else {
@@ -747,7 +747,7 @@ impl BootstrapReservation {
             return if attempt.number > existing.number && !self.initializing {
                 self.grant(attempt)
             } else {
-                reject_decision("the node is reserved for a later bootstrap attempt by the same coordinator")
+                make_rejection("the node is reserved for a later bootstrap attempt by the same coordinator")
             };
         }
         if released == Some(existing) {
@@ -760,7 +760,7 @@ impl BootstrapReservation {
         if self.yields_to(attempt.coordinator) {
             self.grant(attempt)
         } else {
-            reject_decision("the node is coordinating its own bootstrap attempt")
+            make_rejection("the node is coordinating its own bootstrap attempt")
         }
     }
 
@@ -788,12 +788,12 @@ impl BootstrapReservation {
 
     /// Decides whether this node may request to join a cluster.
     pub fn decide_join(&self, released: Option<&BootstrapAttempt>) -> ReservationDecision {
-        self.decide_withdrawal(released, true)
+        self.decide_drop_reservation(released, true)
     }
 
     /// Decides whether this node may form a single-node cluster.
     pub fn decide_single_node(&self, released: Option<&BootstrapAttempt>) -> ReservationDecision {
-        self.decide_withdrawal(released, false)
+        self.decide_drop_reservation(released, false)
     }
 
     /// Marks `attempt` as initializing, so that it can no longer be abandoned. All of its voters must be reserved.
@@ -811,12 +811,12 @@ impl BootstrapReservation {
 
     /// Decides whether this node may give up its reservation, if it has one, in order to join a cluster or form a
     /// single-node cluster. `joining` is the new value of [`ReservationRecord::joining`].
-    fn decide_withdrawal(&self, released: Option<&BootstrapAttempt>, joining: bool) -> ReservationDecision {
+    fn decide_drop_reservation(&self, released: Option<&BootstrapAttempt>, joining: bool) -> ReservationDecision {
         if self.write_failed {
-            return reject_decision("could not write bootstrap reservation file");
+            return make_rejection("could not write bootstrap reservation file");
         }
         match &self.record.reservation {
-            Some(_) if self.initializing => reject_decision("the node is initializing its own cluster"),
+            Some(_) if self.initializing => make_rejection("the node is initializing its own cluster"),
             Some(existing) if released != Some(existing) && existing.coordinator != self.me.0 => {
                 ReservationDecision::CheckExisting(existing.clone())
             }
@@ -846,7 +846,7 @@ impl BootstrapReservation {
         !self.initializing && rival < self.me.0
     }
 
-    fn validation_error(&self, attempt: &BootstrapAttempt) -> Option<String> {
+    fn find_attempt_error(&self, attempt: &BootstrapAttempt) -> Option<String> {
         if attempt.voters.iter().map(|voter| voter.id).min() != Some(attempt.coordinator) {
             return Some(
                 "invalid bootstrap attempt: the coordinator is not the voter with the lowest data directory ID"
@@ -867,7 +867,7 @@ impl BootstrapReservation {
     }
 }
 
-fn reject_decision(text: &str) -> ReservationDecision {
+fn make_rejection(text: &str) -> ReservationDecision {
     ReservationDecision::Reject(text.to_owned())
 }
 

@@ -155,19 +155,24 @@ impl PeerClient {
 
     /// Announces to the node at `address` that this node is waiting to bootstrap a cluster.
     pub async fn notify(&self, address: &str, notify: NotifyRequest, timeout: Duration) -> Result<(), PeerError> {
-        self.call_admission(address, PeerRequestKind::Notify(notify), timeout)
+        self.call_on_admission_channel(address, PeerRequestKind::Notify(notify), timeout)
             .await
     }
 
     /// Requests a reservation for `attempt` from `peer`.
     pub async fn reserve(&self, peer: &Peer, attempt: BootstrapAttempt, timeout: Duration) -> Result<(), PeerError> {
         let request = PeerRequestKind::Reserve(attempt);
-        self.call_admission(&peer.address, request, timeout).await
+        self.call_on_admission_channel(&peer.address, request, timeout).await
     }
 
     /// Sends a request on the admission channel, which is open to nodes that are not cluster members yet. A successful
     /// response has no content.
-    async fn call_admission(&self, address: &str, kind: PeerRequestKind, timeout: Duration) -> Result<(), PeerError> {
+    async fn call_on_admission_channel(
+        &self,
+        address: &str,
+        kind: PeerRequestKind,
+        timeout: Duration,
+    ) -> Result<(), PeerError> {
         match self.call_idempotent(address, Channel::Admission, kind, timeout).await? {
             PeerResponseKind::Done(_) => Ok(()),
             other => Err(unexpected_response_error(address, other)),

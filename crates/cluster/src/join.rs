@@ -29,7 +29,7 @@ use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
 
 /// Timeout for each request during a join.
-const RPC_TIMEOUT: Duration = Duration::from_secs(1);
+const JOIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The addresses to join through, and the retry policy.
 #[derive(Clone, Debug)]
@@ -135,7 +135,7 @@ async fn continue_as_single_node(node: &Node, client: &PeerClient, targets: &[St
 /// is unreachable, has no cluster, or belongs to this node's cluster. Also returns `None` if that node belongs to a
 /// cluster of which this node was a member before a recovery from quorum loss.
 pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<u64> {
-    let cluster = match client.probe(target, RPC_TIMEOUT).await {
+    let cluster = match client.probe(target, JOIN_REQUEST_TIMEOUT).await {
         Ok(description) => description.cluster,
         Err(error) => error.foreign_cluster_id()?,
     };
@@ -182,7 +182,7 @@ pub async fn join_through(
 ) -> Result<String, Error> {
     bootstrap.begin_join(node).await?;
     let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
-    match client.join(target, request, RPC_TIMEOUT, store_secret).await {
+    match client.join(target, request, JOIN_REQUEST_TIMEOUT, store_secret).await {
         Ok(leader) => Ok(leader),
         // The join may have succeeded, so leave the `joining` flag set in the reservation file.
         Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
@@ -228,7 +228,7 @@ async fn serves_http(address: &str) -> bool {
 }
 
 /// Timeout for checking whether a member is still alive before a joining node replaces it. This timeout must be shorter
-/// than [`RPC_TIMEOUT`], after which the joining node stops waiting for the response.
+/// than [`JOIN_REQUEST_TIMEOUT`], after which the joining node stops waiting for the response.
 const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The result of a join request.

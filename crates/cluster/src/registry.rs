@@ -98,7 +98,7 @@ impl RegistrySearch<'_> {
         while node.leader().is_none() {
             let reason = match self.registry.read().await {
                 Err(error) => format!("could not read {}: {error}", self.registry.location()),
-                Ok(None) => self.claim_key().await?,
+                Ok(None) => self.try_create_leader_key().await?,
                 Ok(Some(record)) => self.join_or_form_from_record(&record).await?,
             };
             if node.leader().is_none() {
@@ -112,7 +112,7 @@ impl RegistrySearch<'_> {
 
     /// Tries to create the missing leader key and form a cluster, if this node is eligible. Returns a message that
     /// explains why this node is still waiting for a leader.
-    async fn claim_key(&self) -> Result<String, Error> {
+    async fn try_create_leader_key(&self) -> Result<String, Error> {
         let (formation, location) = (self.formation, self.registry.location());
         if formation.node.is_initialized() {
             return Ok(format!(

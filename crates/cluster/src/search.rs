@@ -63,7 +63,7 @@ impl TargetSource for Vec<String> {
 }
 
 /// The result of trying to join through every target.
-enum JoinRound {
+enum JoinRoundOutcome {
     Joined,
     /// No join succeeded. Contains the error messages. The list is empty if every target responded but none knew a
     /// leader.
@@ -87,7 +87,7 @@ impl ClusterSearch<'_> {
         while self.formation.node.leader().is_none() {
             let looked_up = self.targets.resolve_addresses().await;
             let targets = looked_up.as_deref().unwrap_or_default();
-            let JoinRound::Failed(mut reasons) = self.try_join(targets).await? else {
+            let JoinRoundOutcome::Failed(mut reasons) = self.try_join(targets).await? else {
                 return Ok(());
             };
             if self.formation.is_voter && !targets.is_empty() && !self.formation.node.is_initialized() {
@@ -128,7 +128,7 @@ impl ClusterSearch<'_> {
 
     /// Joins through the first target that knows a leader and accepts the request. Targets without a leader are
     /// skipped.
-    async fn try_join(&self, targets: &[String]) -> Result<JoinRound, Error> {
+    async fn try_join(&self, targets: &[String]) -> Result<JoinRoundOutcome, Error> {
         let mut unreachable = Vec::new();
         let mut reasons = Vec::new();
         let me = self.formation.node.peer();
@@ -167,7 +167,7 @@ impl ClusterSearch<'_> {
             {
                 Ok(leader) => {
                     info!(%leader, "joined cluster");
-                    return Ok(JoinRound::Joined);
+                    return Ok(JoinRoundOutcome::Joined);
                 }
                 Err(error @ Error::Io { .. }) => return Err(error),
                 // This node is reserved as an initial voter. It does not need to join, because the new cluster's leader
@@ -181,7 +181,7 @@ impl ClusterSearch<'_> {
         if !unreachable.is_empty() {
             reasons.push(format!("no response from {}", unreachable.join(", ")));
         }
-        Ok(JoinRound::Failed(reasons))
+        Ok(JoinRoundOutcome::Failed(reasons))
     }
 
     async fn announce_to_targets(&self, targets: &[String]) {
@@ -294,7 +294,7 @@ const LEADERLESS_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long a normal election may take. After this long without a leader, [`watch_leader`] queries the voters to find
 /// out why, and then repeats the query at the same interval.
-const ELECTION_TIME_MAX: Duration = Duration::from_secs(2);
+const NO_LEADER_DIAGNOSIS_DELAY: Duration = Duration::from_secs(2);
 
 /// Diagnoses why a cluster member has had no leader for longer than an election takes, and reports the reason in the
 /// log, `/readyz` and `/status`. Runs until it is dropped.
@@ -318,7 +318,7 @@ pub async fn watch_leader(service: &Service) -> Infallible {
                 info!(%leader, "leader is available again");
             }
             (last_check, is_reported) = (Instant::now(), false);
-        } else if last_check.elapsed() >= ELECTION_TIME_MAX {
+        } else if last_check.elapsed() >= NO_LEADER_DIAGNOSIS_DELAY {
             if let Some(reason) = diagnose_no_leader(service).await {
                 service.cluster_search().set_waiting_reason(reason);
                 is_reported = true;

@@ -273,7 +273,7 @@ impl ChangeRef<'_> {
             new_row_id: self.new_row_id,
             ..Change::default()
         };
-        put_buffered(put, |out| numbers.encode_raw(out));
+        put_via_stack_buffer(put, |out| numbers.encode_raw(out));
         for (tag, cells) in [(BEFORE_TAG, self.before), (AFTER_TAG, self.after)] {
             cells.iter().for_each(|cell| put_cell(tag, *cell, put));
         }
@@ -300,7 +300,7 @@ fn put_cell(tag: u32, cell: CellRef<'_>, put: &mut impl FnMut(&[u8])) {
             return put(bytes);
         }
     };
-    put_buffered(put, |out| message::encode(tag, &Cell { value }, out));
+    put_via_stack_buffer(put, |out| message::encode(tag, &Cell { value }, out));
 }
 
 /// Writes the protobuf keys and length prefixes that precede a text or BLOB value of `length` bytes.
@@ -312,14 +312,14 @@ fn put_cell_header(cell_tag: u32, value_tag: u32, length: usize, put: &mut impl 
 
 /// Writes the key and length prefix of a field of `length` bytes.
 fn put_key_and_length(tag: u32, length: usize, put: &mut impl FnMut(&[u8])) {
-    put_buffered(put, |out| {
+    put_via_stack_buffer(put, |out| {
         encoding::encode_key(tag, WireType::LengthDelimited, out);
         encoding::encode_varint(length as u64, out);
     });
 }
 
 /// Runs `encode` on a small stack buffer and passes the output to `put`.
-fn put_buffered(put: &mut impl FnMut(&[u8]), encode: impl FnOnce(&mut &mut [u8])) {
+fn put_via_stack_buffer(put: &mut impl FnMut(&[u8]), encode: impl FnOnce(&mut &mut [u8])) {
     let mut buffer = [0; NUMERIC_FIELDS_BYTES_MAX];
     let mut rest = &mut buffer[..];
     encode(&mut rest);

@@ -210,10 +210,10 @@ pub fn read_file(path: &str) -> ConfigResult<Vec<u8>> {
 /// Trailing newlines are removed from values, because a Kubernetes Secret that was created with `echo` ends with a
 /// newline.
 pub fn expand(text: &str) -> String {
-    expand_with(text, |name| std::env::var(name).unwrap_or_default())
+    expand_variables_with(text, |name| std::env::var(name).unwrap_or_default())
 }
 
-fn expand_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
+fn expand_variables_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {

@@ -29,7 +29,7 @@ pub fn parse_ns(text: &str) -> Option<i64> {
     if body == "0" {
         return Some(0);
     }
-    let magnitude = parse_groups(body)?;
+    let magnitude = parse_components(body)?;
     match negative {
         true => 0i64.checked_sub_unsigned(magnitude),
         false => i64::try_from(magnitude).ok(),
@@ -73,13 +73,13 @@ pub fn format_ns(ns: i64) -> String {
 }
 
 /// Parses one or more groups of a number and a unit, such as `1h30m`, and returns their sum in nanoseconds.
-fn parse_groups(mut rest: &str) -> Option<u64> {
+fn parse_components(mut rest: &str) -> Option<u64> {
     if rest.is_empty() {
         return None;
     }
     let mut total: u64 = 0;
     while !rest.is_empty() {
-        let (group, tail) = parse_group(rest)?;
+        let (group, tail) = parse_number_and_unit(rest)?;
         total = total.checked_add(group).filter(|sum| *sum <= MAGNITUDE_MAX)?;
         rest = tail;
     }
@@ -87,7 +87,7 @@ fn parse_groups(mut rest: &str) -> Option<u64> {
 }
 
 /// Parses one number and its unit, such as `1.5h`. Returns the value in nanoseconds and the remaining text.
-fn parse_group(text: &str) -> Option<(u64, &str)> {
+fn parse_number_and_unit(text: &str) -> Option<(u64, &str)> {
     let (whole, rest) = split_digits(text);
     let (fraction, rest) = match rest.strip_prefix('.') {
         Some(rest) => split_digits(rest),
@@ -100,11 +100,11 @@ fn parse_group(text: &str) -> Option<(u64, &str)> {
         .find(|c: char| c == '.' || c.is_ascii_digit())
         .unwrap_or(rest.len());
     let (unit, rest) = rest.split_at(unit_end);
-    let unit = unit_ns(unit)?;
+    let unit = nanoseconds_per_unit(unit)?;
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
     let whole = whole.checked_mul(unit).filter(|ns| *ns <= MAGNITUDE_MAX)?;
     let total = whole
-        .checked_add(fraction_ns(fraction, unit))
+        .checked_add(fraction_to_ns(fraction, unit))
         .filter(|ns| *ns <= MAGNITUDE_MAX)?;
     Some((total, rest))
 }
@@ -116,7 +116,7 @@ fn split_digits(text: &str) -> (&str, &str) {
 
 /// Converts the digits after a decimal point to nanoseconds, rounding down. For example, the `fraction` "5" with a
 /// `unit` of one second yields 500,000,000. Digits beyond 63 bits of precision are ignored.
-fn fraction_ns(fraction: &str, unit: u64) -> u64 {
+fn fraction_to_ns(fraction: &str, unit: u64) -> u64 {
     let mut value: u64 = 0;
     let mut scale = 1f64;
     for digit in fraction.bytes() {
@@ -135,7 +135,7 @@ fn fraction_ns(fraction: &str, unit: u64) -> u64 {
     (value as f64 * (unit as f64 / scale)) as u64
 }
 
-fn unit_ns(unit: &str) -> Option<u64> {
+fn nanoseconds_per_unit(unit: &str) -> Option<u64> {
     match unit {
         "ns" => Some(NANOSECOND),
         // The prefix "micro" can be written with either the micro sign (U+00B5) or the Greek letter mu (U+03BC).

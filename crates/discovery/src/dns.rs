@@ -122,7 +122,7 @@ impl Dns {
     async fn resolve(&self) -> Result<Vec<String>, NetError> {
         match &self.query {
             DnsQuery::Static(addresses) => Ok(addresses.clone()),
-            DnsQuery::Name { name, port } => Ok(sort_and_format(
+            DnsQuery::Name { name, port } => Ok(format_sorted_addresses(
                 resolve_host(&self.build_resolver()?, name, *port).await?,
             )),
             DnsQuery::Service { name, service } => {
@@ -140,13 +140,13 @@ impl Dns {
                         Err(_) => unresolved.push(format!("{}:{}", host.trim_end_matches('.'), srv.port)),
                     }
                 }
-                Ok(sort_and_format(all).into_iter().chain(unresolved).collect())
+                Ok(format_sorted_addresses(all).into_iter().chain(unresolved).collect())
             }
         }
     }
 }
 
-fn sort_and_format(mut addresses: Vec<SocketAddr>) -> Vec<String> {
+fn format_sorted_addresses(mut addresses: Vec<SocketAddr>) -> Vec<String> {
     addresses.sort_unstable();
     addresses.dedup();
     addresses.iter().map(SocketAddr::to_string).collect()

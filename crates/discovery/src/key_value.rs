@@ -171,7 +171,7 @@ impl Consul {
             (token, _) => token,
         };
         let basic_auth = match config.object("basic_auth")? {
-            Some(auth) => Some(read_login(&auth)?),
+            Some(auth) => Some(read_credentials(&auth)?),
             None => env_var("CONSUL_HTTP_AUTH").map(|auth| {
                 let (username, password) = auth.split_once(':').unwrap_or((&auth, ""));
                 (username.to_owned(), password.to_owned())
@@ -270,7 +270,7 @@ fn field_or_env(config: &ConfigObject, field: &str, variable: &str) -> ConfigRes
 }
 
 /// Reads the `username` and `password` fields, which default to empty.
-fn read_login(config: &ConfigObject) -> ConfigResult<(String, String)> {
+fn read_credentials(config: &ConfigObject) -> ConfigResult<(String, String)> {
     let (username, password) = (config.raw_string("username")?, config.raw_string("password")?);
     Ok((username.unwrap_or_default(), password.unwrap_or_default()))
 }
@@ -336,7 +336,7 @@ impl Etcd {
             ..TlsSettings::default()
         };
         let timeout = config.duration_or("dial-timeout", REQUEST_TIMEOUT)?;
-        let (username, password) = read_login(config)?;
+        let (username, password) = read_credentials(config)?;
         let endpoint = |address: String| {
             let url = match address.contains("://") {
                 true => address.clone(),

@@ -19,7 +19,7 @@ fn open_backend(mode: DiscoveryMode, config: &str) -> Result<(DiscoveryBackend, 
     Ok((backend, service))
 }
 
-fn open_error(mode: DiscoveryMode, config: &str) -> String {
+fn expect_config_error(mode: DiscoveryMode, config: &str) -> String {
     open_backend(mode, config).err().expect("expected an error")
 }
 
@@ -99,10 +99,10 @@ fn config_errors_describe_the_problem_without_leaking_secrets() {
             "`server` must be the IP address and port",
         ),
     ] {
-        let text = open_error(mode, config);
+        let text = expect_config_error(mode, config);
         assert!(text.starts_with("-disco-config: ") && text.contains(expected), "{text}");
     }
-    let text = open_error(DiscoveryMode::Consul, r#"{"tls_config":"hunter2"}"#);
+    let text = expect_config_error(DiscoveryMode::Consul, r#"{"tls_config":"hunter2"}"#);
     assert!(
         text.contains("`tls_config` must be an object") && !text.contains("hunter2"),
         "{text}"

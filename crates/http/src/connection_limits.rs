@@ -42,7 +42,7 @@ mod tests;
 /// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
 /// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
 /// network.
-pub const PROGRESS_BYTES: usize = 4 * 1024;
+pub const PROGRESS_BYTES_MIN: usize = 4 * 1024;
 
 /// Limits a single client address to all but `1 / RESERVED_SLOTS_DIVISOR` of the connection slots, i.e. to seven
 /// eighths. Otherwise a client whose connections are all busy could lock out all other clients.
@@ -90,7 +90,7 @@ struct PortState {
     /// deadline". It is advanced by [`ConnectionLimiter::sweep_stalled_connections`].
     now_s: AtomicU32,
     /// The stall timeout in seconds. Within each such period, a client that is sending a request head must either
-    /// complete the head or send another [`PROGRESS_BYTES`] bytes of it.
+    /// complete the head or send another [`PROGRESS_BYTES_MIN`] bytes of it.
     stall_max_s: u32,
 }
 
@@ -140,7 +140,7 @@ pub struct MonitoredStream<S> {
 
 impl ConnectionLimiter {
     /// Creates a limiter with `count_max` slots. While a client is sending a request head, it must either complete the
-    /// head or send another [`PROGRESS_BYTES`] within each `stall_max` period.
+    /// head or send another [`PROGRESS_BYTES_MIN`] within each `stall_max` period.
     pub fn new(count_max: usize, stall_max: Duration) -> Self {
         let stall_max_s = u32::try_from(stall_max.as_secs()).unwrap_or(u32::MAX).max(1);
         Self {
@@ -337,9 +337,9 @@ impl ConnectionState {
         }
         let before = self.head_bytes.fetch_add(count, Ordering::Relaxed);
         let bytes = before + count;
-        // Extend the deadline only once per `PROGRESS_BYTES`, so that a client cannot keep the connection open by
+        // Extend the deadline only once per `PROGRESS_BYTES_MIN`, so that a client cannot keep the connection open by
         // sending one byte at a time.
-        if before == 0 || before / PROGRESS_BYTES < bytes / PROGRESS_BYTES {
+        if before == 0 || before / PROGRESS_BYTES_MIN < bytes / PROGRESS_BYTES_MIN {
             let deadline_s = self.shared.now_s.load(Ordering::Relaxed) + self.shared.stall_max_s;
             self.head_deadline_s.store(deadline_s, Ordering::Relaxed);
         }
@@ -364,7 +364,7 @@ impl ConnectionState {
     }
 
     /// Releases the memory that was counted for the last request's head.
-    fn release_head(&self) {
+    fn release_head_memory(&self) {
         if self.head_bytes.swap(0, Ordering::Relaxed) > UNCOUNTED_HEAD_BYTES {
             self.lock_head_memory().resize(0);
         }
@@ -389,7 +389,7 @@ impl Drop for BusyGuard {
     fn drop(&mut self) {
         let state = &self.0;
         if state.requests.load(Ordering::Acquire) == 1 {
-            state.release_head();
+            state.release_head_memory();
             let now_s = state.shared.now_s.load(Ordering::Relaxed);
             state.idle_since_s.store(now_s, Ordering::Relaxed);
         }
@@ -430,7 +430,7 @@ impl<S> MonitoredStream<S> {
         written
     }
 
-    fn check_aborted(&self) -> io::Result<()> {
+    fn check_not_aborted(&self) -> io::Result<()> {
         match self.state.is_aborted.load(Ordering::Acquire) {
             true => Err(io::ErrorKind::TimedOut.into()),
             false => Ok(()),
@@ -476,7 +476,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for MonitoredStream<S> {
 impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        this.check_aborted()?;
+        this.check_not_aborted()?;
         let written = Pin::new(&mut this.stream).poll_write(context, bytes);
         this.record_write(context, written)
     }
@@ -487,7 +487,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        this.check_aborted()?;
+        this.check_not_aborted()?;
         let written = Pin::new(&mut this.stream).poll_write_vectored(context, slices);
         this.record_write(context, written)
     }

@@ -46,7 +46,7 @@ pub struct MetricsHistory(Mutex<VecDeque<MetricsSample>>);
 
 impl MetricsHistory {
     /// Records a sample, unless the store is not open. This function may block, because it reads file sizes from disk.
-    pub fn record_sample(&self, service: &Service) {
+    pub fn record_hash_sample(&self, service: &Service) {
         let Ok(sample) = MetricsSample::collect(service) else {
             return;
         };
@@ -70,7 +70,7 @@ impl MetricsHistory {
         loop {
             ticks.tick().await;
             let (history, service) = (Arc::clone(&self), service.clone());
-            tokio::task::spawn_blocking(move || history.record_sample(&service))
+            tokio::task::spawn_blocking(move || history.record_hash_sample(&service))
                 .await
                 .ok();
         }

@@ -470,7 +470,7 @@ impl LiveQueryRunner {
         };
         let result = result.and_then(|mut results| {
             let index = results.pop().filter(|_| !results.is_empty());
-            let index = index.and_then(|index| parse_numbers(index.ok()?.rows.first()?).first().copied());
+            let index = index.and_then(|index| parse_integer_row(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;
             // `VISIBLE_INDEX_QUERY` fails if the user may not read Quorlite's system table. In that case, use the
@@ -619,7 +619,7 @@ fn split_key_columns(key: &str) -> Vec<String> {
     names.filter(|name| !name.is_empty()).collect()
 }
 
-fn parse_numbers(row: &Row) -> Vec<u64> {
+fn parse_integer_row(row: &Row) -> Vec<u64> {
     serde_json::from_slice(&row.json).unwrap_or_default()
 }
 

@@ -27,7 +27,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
-use crate::connection_limits::{BusyGuard, PROGRESS_BYTES};
+use crate::connection_limits::{BusyGuard, PROGRESS_BYTES_MIN};
 use crate::json::reader::count_items;
 use crate::json::results::ResponseStyle;
 use crate::response::ApiResponse;
@@ -42,7 +42,7 @@ mod tests {
 
 /// A body that needs at most this much memory does not count against the memory budget, so small requests are accepted
 /// even when large ones have exhausted the budget.
-const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
+const UNRESERVED_BODY_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
@@ -101,16 +101,16 @@ impl ApiRequest {
     ///
     /// Returns an error response if the body is too large or incomplete, or if the memory budget is exhausted.
     pub async fn read_body(&mut self) -> Result<Bytes, ApiResponse> {
-        self.read_body_within(self.state.options.body_bytes_max).await
+        self.read_body_with_limit(self.state.options.body_bytes_max).await
     }
 
     /// Like [`Self::read_body`], but with the lower size limit for a body that contains only options.
     pub async fn read_short_body(&mut self) -> Result<Bytes, ApiResponse> {
-        self.read_body_within(self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX))
+        self.read_body_with_limit(self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX))
             .await
     }
 
-    async fn read_body_within(&mut self, bytes_max: usize) -> Result<Bytes, ApiResponse> {
+    async fn read_body_with_limit(&mut self, bytes_max: usize) -> Result<Bytes, ApiResponse> {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
@@ -160,7 +160,7 @@ impl ApiRequest {
     }
 
     fn reserve_memory(&mut self, bytes: usize) -> Result<(), Exhausted> {
-        match bytes <= UNCOUNTED_BYTES_MAX {
+        match bytes <= UNRESERVED_BODY_BYTES_MAX {
             true => Ok(()),
             false => self.memory.try_resize(bytes),
         }
@@ -447,7 +447,7 @@ pub enum BodyError {
     Broken(#[from] hyper::Error),
     /// The client is sending too slowly or has stopped sending.
     #[error(
-        "could not read request body: received fewer than {PROGRESS_BYTES} bytes within {0:?}; increase \
+        "could not read request body: received fewer than {PROGRESS_BYTES_MIN} bytes within {0:?}; increase \
          -http-stall-timeout to wait longer"
     )]
     Stalled(Duration),
@@ -471,7 +471,7 @@ pub struct RequestBody {
 /// Tracks how much time a client has left to send more data.
 struct StallTimer {
     stall_max: Duration,
-    /// Time spent waiting for the client. This field and `bytes` are reset whenever `bytes` reaches [`PROGRESS_BYTES`].
+    /// Time spent waiting for the client. This field and `bytes` are reset whenever `bytes` reaches [`PROGRESS_BYTES_MIN`].
     waited: Duration,
     bytes: usize,
 }
@@ -484,7 +484,7 @@ impl StallTimer {
     fn record_progress(&mut self, bytes: usize, waited: Duration) {
         self.bytes += bytes;
         self.waited += waited;
-        if self.bytes >= PROGRESS_BYTES {
+        if self.bytes >= PROGRESS_BYTES_MIN {
             (self.bytes, self.waited) = (0, Duration::ZERO);
         }
     }

@@ -219,7 +219,7 @@ pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Op
 }
 
 /// Builds the response for a write that the state machine rejected as a whole.
-pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> ApiResponse {
+pub fn rejected_write_response(style: ResponseStyle, failure: &RequestFailure) -> ApiResponse {
     let tail = ResponseTail {
         error: Some(failure.message.clone()),
         code: Some(failure.code.clone().into()).filter(|code: &Cow<'_, str>| !code.is_empty()),

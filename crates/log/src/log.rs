@@ -165,7 +165,7 @@ impl Log {
     /// Panics if a committed record would be removed.
     pub fn truncate_after(&self, last: Option<Position>, done: CompletionCallback) {
         let rejected = self.shared.lock_state().truncate_after(last, done).err();
-        self.wake_or_reject(rejected);
+        self.wake_flusher_or_reject(rejected);
     }
 
     /// Removes all records up to and including `through`. Does not block. The records become unreadable immediately.
@@ -175,7 +175,7 @@ impl Log {
     /// empty. If `through` is at or before the purged position, nothing changes.
     pub fn purge(&self, through: Position, done: CompletionCallback) {
         let rejected = self.shared.lock_state().purge(through, done).err();
-        self.wake_or_reject(rejected);
+        self.wake_flusher_or_reject(rejected);
     }
 
     /// Reads the records in `range` in order, stopping before their total size would exceed `bytes_max`. The first
@@ -232,7 +232,7 @@ impl Log {
     }
 
     /// Wakes the flusher if the operation was accepted, or passes the error to its callback if it was rejected.
-    fn wake_or_reject(&self, rejected: Option<(Error, CompletionCallback)>) {
+    fn wake_flusher_or_reject(&self, rejected: Option<(Error, CompletionCallback)>) {
         match rejected {
             None => self.shared.wake_flusher(),
             Some((error, done)) => done(Err(error)),
@@ -585,7 +585,7 @@ impl LogState {
             }
             match (record, location) {
                 (Some(record), _) => plan.records.push(record.clone()),
-                (None, Some(location)) => self.add_to_runs(&mut plan.runs, index, location),
+                (None, Some(location)) => self.add_to_segment_runs(&mut plan.runs, index, location),
                 (None, None) => break,
             }
         }
@@ -623,7 +623,7 @@ impl LogState {
         self.pending_at(position.index).map_or(0, |(ticket, _)| *ticket)
     }
 
-    fn add_to_runs(&self, runs: &mut Vec<SegmentRun>, index: u64, location: RecordLocation) {
+    fn add_to_segment_runs(&self, runs: &mut Vec<SegmentRun>, index: u64, location: RecordLocation) {
         match runs.last_mut() {
             Some(run) if run.segment.generation() == location.segment => run.locations.push((index, location)),
             _ => {

@@ -18,20 +18,20 @@ mod tests;
 
 /// When memory use exceeds this percentage of the limit, the memory allocators are instructed to return their free
 /// memory to the kernel.
-const RELEASE_PERCENT: usize = 70;
+const RELEASE_THRESHOLD_PERCENT: usize = 70;
 
 /// When memory use exceeds this percentage of the limit, the process is under memory pressure: it rejects new work and
 /// cancels the largest requests. The remainder of the limit is left for program code, kernel memory, and memory that
 /// requests allocate between two measurements.
-const PRESSURE_PERCENT: usize = 80;
+const PRESSURE_THRESHOLD_PERCENT: usize = 80;
 
 /// The fastest rate at which memory use is expected to grow. The backstop thread sleeps for as long as it would take to
 /// reach the pressure threshold at this rate. It therefore wakes up rarely while memory use is low. The `earlyoom`
 /// daemon works the same way.
-const FILL_BYTES_PER_MS: usize = 1 << 20;
+const GROWTH_BYTES_PER_MS_MAX: usize = 1 << 20;
 
-const INTERVAL_MIN_MS: usize = 10;
-const INTERVAL_MAX_MS: usize = 1000;
+const POLL_INTERVAL_MS_MIN: usize = 10;
+const POLL_INTERVAL_MS_MAX: usize = 1000;
 
 /// How often free memory is returned to the kernel while memory use is high but not growing.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(250);
@@ -129,7 +129,10 @@ pub fn release_free_memory() {
 }
 
 fn watch_memory() {
-    let (release_bytes, pressure_bytes) = (limit() / 100 * RELEASE_PERCENT, limit() / 100 * PRESSURE_PERCENT);
+    let (release_bytes, pressure_bytes) = (
+        limit() / 100 * RELEASE_THRESHOLD_PERCENT,
+        limit() / 100 * PRESSURE_THRESHOLD_PERCENT,
+    );
     let mut last_warning: Option<Instant> = None;
     let mut last_release = (Instant::now(), 0);
     loop {
@@ -155,9 +158,9 @@ fn watch_memory() {
             release_free_memory();
             last_release = (Instant::now(), ProcessMemory::read().anonymous);
         }
-        let interval_ms = pressure_bytes.saturating_sub(used) / FILL_BYTES_PER_MS;
+        let interval_ms = pressure_bytes.saturating_sub(used) / GROWTH_BYTES_PER_MS_MAX;
         thread::sleep(Duration::from_millis(
-            interval_ms.clamp(INTERVAL_MIN_MS, INTERVAL_MAX_MS) as u64,
+            interval_ms.clamp(POLL_INTERVAL_MS_MIN, POLL_INTERVAL_MS_MAX) as u64,
         ));
     }
 }

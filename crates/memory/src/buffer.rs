@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use bytes::Bytes;
 
-use crate::pool::{Exhausted, Reservation, SMALL_BYTES, Share};
+use crate::pool::{Exhausted, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +25,7 @@ pub struct OutputBuffer {
     reservation: Reservation,
     /// The length of the buffer when `begin_attempt` was called, or `None` if no attempt is in progress.
     attempt_start: Option<usize>,
-    denial: Option<Exhausted>,
+    exhausted_error: Option<Exhausted>,
 }
 
 /// An empty buffer that counts toward [`Share::Results`].
@@ -40,10 +40,10 @@ impl OutputBuffer {
     pub fn new(share: Share, capacity: usize) -> Self {
         Self {
             bytes: Vec::with_capacity(capacity),
-            granted: SMALL_BYTES,
+            granted: SMALL_RESERVATION_BYTES_MAX,
             reservation: Reservation::new(share),
             attempt_start: None,
-            denial: None,
+            exhausted_error: None,
         }
     }
 
@@ -66,7 +66,7 @@ impl OutputBuffer {
     /// Appends `count` copies of `byte` and returns the appended bytes, which the caller can overwrite. Returns an
     /// empty slice if the current attempt (see [`Self::begin_attempt`]) has run out of memory.
     #[inline]
-    pub fn extend_with(&mut self, count: usize, byte: u8) -> &mut [u8] {
+    pub fn extend_repeated(&mut self, count: usize, byte: u8) -> &mut [u8] {
         let start = self.bytes.len();
         if self.can_grow_to(start + count) {
             self.bytes.resize(start + count, byte);
@@ -77,9 +77,9 @@ impl OutputBuffer {
     /// Shortens the buffer to `length` bytes.
     pub fn truncate(&mut self, length: usize) {
         self.bytes.truncate(length);
-        if self.reservation.bytes() > length + 2 * SMALL_BYTES && self.denial.is_none() {
+        if self.reservation.bytes() > length + 2 * SMALL_RESERVATION_BYTES_MAX && self.exhausted_error.is_none() {
             self.bytes.shrink_to_fit();
-            self.granted = self.bytes.len().max(SMALL_BYTES);
+            self.granted = self.bytes.len().max(SMALL_RESERVATION_BYTES_MAX);
             self.reservation.resize(self.bytes.len());
         }
     }
@@ -95,7 +95,7 @@ impl OutputBuffer {
     /// until the attempt ends, and an encoder can stop early.
     #[inline]
     pub fn has_failed(&self) -> bool {
-        self.denial.is_some()
+        self.exhausted_error.is_some()
     }
 
     /// Ends the current attempt.
@@ -105,17 +105,17 @@ impl OutputBuffer {
     /// Fails if the output did not fit. The buffer then has the content that it had when the attempt began.
     #[inline]
     pub fn end_attempt(&mut self) -> Result<(), Exhausted> {
-        let (Some(start), Some(denial)) = (self.attempt_start.take(), self.denial.take()) else {
+        let (Some(start), Some(exhausted_error)) = (self.attempt_start.take(), self.exhausted_error.take()) else {
             return Ok(());
         };
-        self.granted = self.reservation.bytes().max(SMALL_BYTES);
+        self.granted = self.reservation.bytes().max(SMALL_RESERVATION_BYTES_MAX);
         self.truncate(start);
-        Err(denial)
+        Err(exhausted_error)
     }
 
     /// Fails if the buffer is larger than 64 KiB and cannot reserve any more memory from its [`Share`].
-    pub fn check_room(&mut self) -> Result<(), Exhausted> {
-        match self.bytes.len() > SMALL_BYTES {
+    pub fn check_can_grow(&mut self) -> Result<(), Exhausted> {
+        match self.bytes.len() > SMALL_RESERVATION_BYTES_MAX {
             true => self.reservation.try_grow(1),
             false => Ok(()),
         }
@@ -123,25 +123,25 @@ impl OutputBuffer {
 
     /// Removes and returns the content. Its memory stays reserved until the returned bytes are dropped.
     pub fn take(&mut self) -> Bytes {
-        self.granted = SMALL_BYTES;
+        self.granted = SMALL_RESERVATION_BYTES_MAX;
         self.reservation.take().into_bytes(std::mem::take(&mut self.bytes))
     }
 
     #[inline]
     fn can_grow_to(&mut self, length: usize) -> bool {
-        length <= self.granted || self.reserve_for(length)
+        length <= self.granted || self.reserve_for_length(length)
     }
 
     #[cold]
-    fn reserve_for(&mut self, length: usize) -> bool {
-        let wanted = length + SMALL_BYTES;
+    fn reserve_for_length(&mut self, length: usize) -> bool {
+        let wanted = length + SMALL_RESERVATION_BYTES_MAX;
         if self.attempt_start.is_none() {
             self.reservation.resize(wanted);
-        } else if self.denial.is_none() {
-            self.denial = self.reservation.try_resize(wanted).err();
+        } else if self.exhausted_error.is_none() {
+            self.exhausted_error = self.reservation.try_resize(wanted).err();
         }
-        self.granted = if self.denial.is_none() { wanted } else { 0 };
-        self.denial.is_none()
+        self.granted = if self.exhausted_error.is_none() { wanted } else { 0 };
+        self.exhausted_error.is_none()
     }
 }
 

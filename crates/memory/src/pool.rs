@@ -11,11 +11,11 @@ mod tests;
 
 /// A reservation of at most this size is *small*. The last eighth of each share is kept for small reservations, so that
 /// large requests cannot starve ordinary ones.
-pub(crate) const SMALL_BYTES: usize = 64 * 1024;
+pub(crate) const SMALL_RESERVATION_BYTES_MAX: usize = 64 * 1024;
 
 /// A reservation of at most this size is never canceled under memory pressure, so that single-row reads and small
 /// writes keep working.
-const NEVER_CANCELED_BYTES: usize = 16 * 1024;
+const UNCANCELABLE_BYTES_MAX: usize = 16 * 1024;
 
 /// The memory limit until [`set_limit`] is called. It is effectively unlimited, but low enough that adding up
 /// reservations cannot overflow.
@@ -66,7 +66,7 @@ impl Share {
     ///   store.
     /// * `Writes` is large enough for two copies of everything in `QueuedWrites` or in `Transactions`, so the content
     ///   of either share fits in a proposal.
-    const fn definition(self) -> (&'static str, usize) {
+    const fn name_and_percent(self) -> (&'static str, usize) {
         match self {
             Self::Headers => ("headers", 1),
             Self::Requests => ("requests", 10),
@@ -82,7 +82,7 @@ impl Share {
 
     /// Returns the name that appears in `/status`, `/metrics` and error messages.
     pub fn name(self) -> &'static str {
-        self.definition().0
+        self.name_and_percent().0
     }
 
     /// Returns the size of the share in bytes.
@@ -92,7 +92,7 @@ impl Share {
 
     /// Returns the size in bytes of the largest reservation that the share can grant.
     pub fn reservation_max(self) -> usize {
-        POOL.large_limit(self)
+        POOL.large_reservation_limit(self)
     }
 
     /// Returns the number of bytes that are currently reserved.
@@ -165,11 +165,11 @@ impl MemoryPool {
     }
 
     fn share_limit(&self, share: Share) -> usize {
-        self.limit.load(Relaxed) / 100 * share.definition().1
+        self.limit.load(Relaxed) / 100 * share.name_and_percent().1
     }
 
-    /// Returns the number of bytes of `share` that reservations larger than [`SMALL_BYTES`] may fill.
-    fn large_limit(&self, share: Share) -> usize {
+    /// Returns the number of bytes of `share` that reservations larger than [`SMALL_RESERVATION_BYTES_MAX`] may fill.
+    fn large_reservation_limit(&self, share: Share) -> usize {
         self.share_limit(share) / 8 * 7
     }
 
@@ -178,7 +178,7 @@ impl MemoryPool {
     pub(crate) fn increase_pressure(&self) {
         let previous = self.cancel_above.load(Relaxed).min(self.limit.load(Relaxed) / 4);
         self.cancel_above
-            .store((previous / 2).max(NEVER_CANCELED_BYTES), Relaxed);
+            .store((previous / 2).max(UNCANCELABLE_BYTES_MAX), Relaxed);
     }
 
     pub(crate) fn end_pressure(&self) {
@@ -233,9 +233,9 @@ impl Reservation {
         let fill_max = match pool.cancel_above.load(Relaxed) {
             // Always grant memory for a very small result. The statement has already been executed, so denying the
             // reservation would only hide the outcome from the client.
-            _ if bytes <= NEVER_CANCELED_BYTES && self.share == Share::Results => usize::MAX,
-            cancel_above if bytes <= SMALL_BYTES.min(cancel_above) => pool.share_limit(self.share),
-            usize::MAX => pool.large_limit(self.share),
+            _ if bytes <= UNCANCELABLE_BYTES_MAX && self.share == Share::Results => usize::MAX,
+            cancel_above if bytes <= SMALL_RESERVATION_BYTES_MAX.min(cancel_above) => pool.share_limit(self.share),
+            usize::MAX => pool.large_reservation_limit(self.share),
             _ => 0,
         };
         let add = |used: usize| used.checked_add(more).filter(|used| *used <= fill_max);
@@ -243,7 +243,7 @@ impl Reservation {
             .try_update(Relaxed, Relaxed, add)
             .is_err()
         {
-            return Err(self.denial(bytes));
+            return Err(self.exhausted_error(bytes));
         }
         self.bytes = bytes;
         Ok(())
@@ -258,7 +258,7 @@ impl Reservation {
     /// a long time without growing its reservation calls this periodically.
     pub fn check_canceled(&self) -> Result<(), Exhausted> {
         match self.bytes > self.pool.cancel_above.load(Relaxed) {
-            true => Err(self.denial(self.bytes)),
+            true => Err(self.exhausted_error(self.bytes)),
             false => Ok(()),
         }
     }
@@ -267,7 +267,7 @@ impl Reservation {
     /// released when the returned bytes are dropped. Data of up to 64 KiB is not counted toward the share, which saves
     /// an allocation for most responses.
     pub fn into_bytes(mut self, data: Vec<u8>) -> Bytes {
-        if data.len() <= SMALL_BYTES {
+        if data.len() <= SMALL_RESERVATION_BYTES_MAX {
             return data.into();
         }
         self.resize(data.len());
@@ -281,11 +281,11 @@ impl Reservation {
         std::mem::replace(self, Self::in_pool(self.pool, self.share))
     }
 
-    fn denial(&self, bytes: usize) -> Exhausted {
+    fn exhausted_error(&self, bytes: usize) -> Exhausted {
         Exhausted {
             share: self.share,
             share_bytes: self.pool.share_limit(self.share),
-            is_too_large: bytes > self.pool.large_limit(self.share),
+            is_too_large: bytes > self.pool.large_reservation_limit(self.share),
         }
     }
 }

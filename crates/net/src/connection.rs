@@ -426,7 +426,7 @@ impl ListenerState {
         handshake_result: Result<Handshake, ConnectionError>,
         slot: UnauthenticatedSlot,
         accept: impl Fn(Channel, Duplex),
-    ) -> Result<(Channel, Queues, ConnectionSlot), ConnectionError> {
+    ) -> Result<(Channel, FrameQueues, ConnectionSlot), ConnectionError> {
         if let Err(ConnectionError::UnknownChannel(_)) = &handshake_result {
             increment_counter(&self.counters.unregistered_handlers);
         }
@@ -508,10 +508,10 @@ impl ConnectionSlot {
 
 /// The unauthenticated connections, oldest first.
 #[derive(Clone, Debug, Default)]
-struct UnauthenticatedPool(Arc<Mutex<Vec<PoolEntry>>>);
+struct UnauthenticatedPool(Arc<Mutex<Vec<UnauthenticatedConnection>>>);
 
 #[derive(Debug)]
-struct PoolEntry {
+struct UnauthenticatedConnection {
     from: IpAddr,
     /// Notified when the connection is evicted. The pointer value of this `Arc` also identifies the connection's entry.
     evict: Arc<Notify>,
@@ -539,7 +539,7 @@ impl UnauthenticatedPool {
                 entries.remove(at).evict.notify_one();
             }
         }
-        entries.push(PoolEntry {
+        entries.push(UnauthenticatedConnection {
             from,
             evict: Arc::clone(&evict),
         });
@@ -551,7 +551,7 @@ impl UnauthenticatedPool {
     }
 
     /// Locks the list. Poisoning is ignored because no code panics while holding this lock.
-    fn lock(&self) -> MutexGuard<'_, Vec<PoolEntry>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<UnauthenticatedConnection>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -624,13 +624,13 @@ async fn run_on_runtime<R: Send + 'static>(
 
 /// The ends of a connection's two frame queues that the socket task owns. The [`Duplex`] has the opposite ends.
 #[derive(Debug)]
-pub(crate) struct Queues {
+pub(crate) struct FrameQueues {
     incoming: mpsc::Sender<Bytes>,
     outgoing: mpsc::Receiver<Bytes>,
 }
 
 #[cfg(test)]
-impl Queues {
+impl FrameQueues {
     /// Converts the queues into a [`Duplex`] that is connected directly to the original `Duplex`, without a socket in
     /// between.
     pub fn into_duplex(self) -> Duplex {
@@ -642,7 +642,7 @@ impl Queues {
 }
 
 /// Why reading stopped without an error.
-enum ReadEnd {
+enum ReadStopReason {
     /// The peer closed the connection on a frame boundary.
     Peer,
     /// The local receiving half was dropped.
@@ -651,19 +651,24 @@ enum ReadEnd {
 
 /// Creates a [`Duplex`] for `channel`. Also returns the opposite ends of its two queues, for the task that reads and
 /// writes the socket.
-pub(crate) fn create_duplex(channel: Channel) -> (Duplex, Queues) {
+pub(crate) fn create_duplex(channel: Channel) -> (Duplex, FrameQueues) {
     let frames_max = match channel {
         Channel::Bulk => BULK_QUEUED_FRAMES_MAX,
         Channel::Control | Channel::Append | Channel::Service | Channel::Admission => QUEUED_FRAMES_MAX,
     };
     let (incoming, rx) = mpsc::channel(frames_max);
     let (tx, outgoing) = mpsc::channel(frames_max);
-    (Duplex { tx, rx }, Queues { incoming, outgoing })
+    (Duplex { tx, rx }, FrameQueues { incoming, outgoing })
 }
 
 /// Transfers frames in both directions until either side closes the connection. `reader` and `writer` are the halves of
 /// a plain TCP or TLS stream.
-async fn transfer_frames<R, W>(reader: R, writer: W, channel: Channel, queues: Queues) -> Result<(), ConnectionError>
+async fn transfer_frames<R, W>(
+    reader: R,
+    writer: W,
+    channel: Channel,
+    queues: FrameQueues,
+) -> Result<(), ConnectionError>
 where
     R: AsyncRead + Unpin,
     W: AsyncWrite + Unpin,
@@ -673,8 +678,8 @@ where
     let mut writing = pin!(write_frames(writer, channel, queues.outgoing));
     tokio::select! {
         end = &mut reading => match end? {
-            ReadEnd::Peer => Ok(()),
-            ReadEnd::Local => tokio::time::timeout(DRAIN_TIMEOUT, writing).await.unwrap_or(Ok(())),
+            ReadStopReason::Peer => Ok(()),
+            ReadStopReason::Local => tokio::time::timeout(DRAIN_TIMEOUT, writing).await.unwrap_or(Ok(())),
         },
         end = &mut writing => end,
     }
@@ -720,7 +725,7 @@ async fn read_frames<R>(
     mut reader: R,
     bytes_max: usize,
     incoming: mpsc::Sender<Bytes>,
-) -> Result<ReadEnd, ConnectionError>
+) -> Result<ReadStopReason, ConnectionError>
 where
     R: AsyncRead + Unpin,
 {
@@ -732,7 +737,7 @@ where
             // `reserve_many` waits until `free` slots are available, which means that the queue has drained far enough.
             // Only one of the reserved slots is used.
             let Ok(mut permits) = incoming.reserve_many(free).await else {
-                return Ok(ReadEnd::Local);
+                return Ok(ReadStopReason::Local);
             };
             if let Some(permit) = permits.next() {
                 permit.send(frame);
@@ -741,9 +746,9 @@ where
         tokio::select! {
             got = reader.read_buf(decoder.read_buffer()) => if got? == 0 {
                 decoder.finish()?;
-                return Ok(ReadEnd::Peer);
+                return Ok(ReadStopReason::Peer);
             },
-            () = incoming.closed() => return Ok(ReadEnd::Local),
+            () = incoming.closed() => return Ok(ReadStopReason::Local),
         }
     }
 }

@@ -179,7 +179,7 @@ impl TlsOptions {
     ) -> Result<Acceptor, Error> {
         let builder = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
-            .map_err(|source| self.unusable_error(source))?;
+            .map_err(|source| self.unusable_certificate_error(source))?;
         let builder = match clients {
             Some(authorities) => {
                 let check = PeerVerifier::new(Some(authorities), self.common_name.clone());
@@ -195,7 +195,7 @@ impl TlsOptions {
         })
     }
 
-    fn unusable_error(&self, source: rustls::Error) -> Error {
+    fn unusable_certificate_error(&self, source: rustls::Error) -> Error {
         Error::Unusable {
             path: self.cert.clone(),
             source,
@@ -374,11 +374,11 @@ impl TrustStore {
     /// Verifies that `certificate` is trusted for `host`.
     pub fn verify_for_host(&self, certificate: &CertificateDer<'_>, host: &str) -> Result<(), rustls::Error> {
         let name = ServerName::try_from(host).map_err(|_| CertificateError::NotValidForName)?;
-        self.check_server(certificate, &[], &name, UnixTime::now())
+        self.verify_server_chain(certificate, &[], &name, UnixTime::now())
     }
 
     /// Verifies a server's certificate chain and name.
-    fn check_server(
+    fn verify_server_chain(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
@@ -394,7 +394,7 @@ impl TrustStore {
     }
 
     /// Verifies a client's certificate chain.
-    fn check_client(
+    fn verify_client_chain(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
@@ -443,11 +443,7 @@ impl Certificate {
     fn open(cert: &Path, key: &Path) -> Result<Arc<Self>, Error> {
         let seen = file_versions(cert, key);
         let pair = read_cert_and_key(cert, key)?;
-        if pair
-            .cert
-            .first()
-            .is_some_and(|own| public_key_of_version_1(own).is_some())
-        {
+        if pair.cert.first().is_some_and(|own| parse_v1_public_key(own).is_some()) {
             warn!(cert = %cert.display(), "many clients reject X.509 version 1 certificates; create a version 3 certificate");
         }
         let certificate = Self {
@@ -581,7 +577,7 @@ pub(crate) fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<Certified
 /// Checks that the private key matches the certificate. For an X.509 version 1 certificate, this function compares the
 /// public keys itself, because rustls cannot parse such certificates.
 fn check_keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
-    match public_key_of_version_1(pair.end_entity_cert()?) {
+    match parse_v1_public_key(pair.end_entity_cert()?) {
         Some(certified_key) if pair.key.public_key().is_some_and(|own| own == certified_key) => Ok(()),
         Some(_) => Err(InconsistentKeys::KeyMismatch.into()),
         None => pair.keys_match(),
@@ -670,7 +666,7 @@ macro_rules! impl_signature_checks {
             cert: &CertificateDer<'_>,
             dss: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            match public_key_of_version_1(cert) {
+            match parse_v1_public_key(cert) {
                 Some(key) => verify_tls13_signature_with_raw_key(message, &key, dss, &self.algorithms),
                 None => verify_tls13_signature(message, cert, dss, &self.algorithms),
             }
@@ -692,7 +688,7 @@ impl ServerCertVerifier for PeerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         if let Some(authorities) = &self.authorities {
-            authorities.check_server(end_entity, intermediates, server_name, now)?;
+            authorities.verify_server_chain(end_entity, intermediates, server_name, now)?;
         }
         self.check_common_name(end_entity)?;
         Ok(ServerCertVerified::assertion())
@@ -715,7 +711,7 @@ impl ClientCertVerifier for PeerVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         if let Some(authorities) = &self.authorities {
-            authorities.check_client(end_entity, intermediates, now)?;
+            authorities.verify_client_chain(end_entity, intermediates, now)?;
         }
         self.check_common_name(end_entity)?;
         Ok(ClientCertVerified::assertion())
@@ -730,7 +726,7 @@ impl ClientCertVerifier for PeerVerifier {
 /// ```text
 ///  SEQUENCE { SEQUENCE { serial, algorithm, issuer, dates, subject, key }, algorithm, signature }
 /// ```
-fn public_key_of_version_1<'c>(certificate: &'c CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'c>> {
+fn parse_v1_public_key<'c>(certificate: &'c CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'c>> {
     const FIELDS_BEFORE_KEY: usize = 5;
     match ParsedCertificate::try_from(certificate) {
         Err(rustls::Error::InvalidCertificate(CertificateError::Other(cause)))

@@ -37,7 +37,7 @@ impl TlsSettings {
         match (&self.certificate, &self.key) {
             (Some(certificate), Some(key)) => {
                 let identity = Identity::from_pem(&[certificate, &b"\n"[..], key].concat());
-                builder = builder.identity(identity.map_err(describe_invalid("client certificate or key"))?);
+                builder = builder.identity(identity.map_err(invalid_setting_error("client certificate or key"))?);
             }
             (None, None) => {}
             _ => return Err("a client certificate and its key must be given together".to_owned()),
@@ -53,13 +53,13 @@ impl TlsSettings {
         }
         if !self.authorities.is_empty() {
             let authorities = Certificate::from_pem_bundle(&self.authorities.join(&b'\n'));
-            builder = builder.tls_certs_only(authorities.map_err(describe_invalid("CA certificate"))?);
+            builder = builder.tls_certs_only(authorities.map_err(invalid_setting_error("CA certificate"))?);
         }
         Ok((builder.tls_danger_accept_invalid_certs(self.is_insecure), url))
     }
 }
 
-fn describe_invalid(what: &str) -> impl FnOnce(reqwest::Error) -> String {
+fn invalid_setting_error(what: &str) -> impl FnOnce(reqwest::Error) -> String {
     move |error| format!("invalid {what}: {}", error.source().unwrap_or(&error))
 }
 

@@ -81,7 +81,7 @@ impl ConnectionArguments {
     /// port or scheme.
     fn endpoints(&self, rqlite_host: Option<String>) -> Result<Endpoints, UsageError> {
         let hosts = self.host.as_deref().unwrap_or("127.0.0.1");
-        let invalid = |reason: &str| invalid_hosts("--host", hosts, reason);
+        let invalid = |reason: &str| invalid_hosts_error("--host", hosts, reason);
         let mut endpoints = match (self.port, self.scheme, rqlite_host) {
             (None, None, Some(text)) if self.host.is_none() => parse_endpoints("RQLITE_HOST", &text)?,
             (None, None, _) if hosts.contains("//") => parse_endpoints("--host", hosts)?,
@@ -105,11 +105,11 @@ impl ConnectionArguments {
 
 /// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
 pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError> {
-    Endpoints::parse(text).map_err(|reason| invalid_hosts(source, text, &reason))
+    Endpoints::parse(text).map_err(|reason| invalid_hosts_error(source, text, &reason))
 }
 
 /// Builds the error for an invalid list of node addresses. The message never includes a password from a URL.
-fn invalid_hosts(source: &str, text: &str, reason: &str) -> UsageError {
+fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
     UsageError(match text.contains('@') {
         true => format!("{source}: an address cannot contain credentials; use --user"),
         false => format!("{source}={text}: {reason}"),
@@ -178,10 +178,11 @@ impl CredentialArguments {
     ///
     /// Fails if a secret is missing, cannot be read, or is given twice.
     pub fn resolve(&self) -> Result<Option<Credentials>, UsageError> {
-        self.resolve_with(env_var, prompt_password).map_err(UsageError)
+        self.resolve_with_env_and_prompt(env_var, prompt_password)
+            .map_err(UsageError)
     }
 
-    fn resolve_with(
+    fn resolve_with_env_and_prompt(
         &self,
         env_var: impl Fn(&str) -> Option<String>,
         prompt: impl FnOnce(&str) -> io::Result<Option<String>>,

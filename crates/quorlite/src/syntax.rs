@@ -109,7 +109,7 @@ pub fn to_sqlite_syntax(statement: &str) -> &str {
 }
 
 /// Returns whether `statement` is meant to begin a transaction or a savepoint, even if it has a syntax error.
-pub fn is_meant_to_begin(statement: &str) -> bool {
+pub fn looks_like_begin(statement: &str) -> bool {
     begins_with(statement, &["BEGIN", "START", "SAVEPOINT"])
 }
 

@@ -14,7 +14,7 @@ use mimalloc::MiMalloc;
 /// Blocks of at least this size come from the system allocator. For such blocks, mimalloc would keep one 4 MiB page per
 /// size class and thread, which no other thread can release. On an idle node with 128 MB of memory, those pages
 /// occupied 75 MB.
-const LARGE_BYTES_MIN: usize = 80 << 10;
+const LARGE_BLOCK_BYTES_MIN: usize = 80 << 10;
 
 /// Allocates small blocks with mimalloc and large blocks with the system allocator.
 pub struct ServerAllocator;
@@ -24,7 +24,7 @@ pub struct ServerAllocator;
 unsafe impl GlobalAlloc for ServerAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        match layout.size() < LARGE_BYTES_MIN {
+        match layout.size() < LARGE_BLOCK_BYTES_MIN {
             true => unsafe { MiMalloc.alloc(layout) },
             false => unsafe { System.alloc(layout) },
         }
@@ -32,7 +32,7 @@ unsafe impl GlobalAlloc for ServerAllocator {
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        match layout.size() < LARGE_BYTES_MIN {
+        match layout.size() < LARGE_BLOCK_BYTES_MIN {
             true => unsafe { MiMalloc.alloc_zeroed(layout) },
             false => unsafe { System.alloc_zeroed(layout) },
         }
@@ -40,7 +40,7 @@ unsafe impl GlobalAlloc for ServerAllocator {
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        match layout.size() < LARGE_BYTES_MIN {
+        match layout.size() < LARGE_BLOCK_BYTES_MIN {
             true => unsafe { MiMalloc.dealloc(block, layout) },
             false => unsafe { System.dealloc(block, layout) },
         }
@@ -48,7 +48,7 @@ unsafe impl GlobalAlloc for ServerAllocator {
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        match (layout.size() < LARGE_BYTES_MIN, size < LARGE_BYTES_MIN) {
+        match (layout.size() < LARGE_BLOCK_BYTES_MIN, size < LARGE_BLOCK_BYTES_MIN) {
             (true, true) => unsafe { MiMalloc.realloc(block, layout, size) },
             (false, false) => unsafe { System.realloc(block, layout, size) },
             // SAFETY: the caller guarantees that `size` is valid for the alignment, and both blocks are long enough.

@@ -42,7 +42,7 @@ impl Clock for WallClock {
 
 /// Returns the identity of this machine, which consists of the kernel's boot ID. The boot ID is empty if it cannot be
 /// read.
-pub fn detect_machine() -> HostMachine {
+pub fn detect_host_machine() -> HostMachine {
     HostMachine {
         boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
     }

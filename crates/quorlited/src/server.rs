@@ -53,7 +53,7 @@ use tracing::{info, warn};
 use crate::commands::recover;
 use crate::config::{BackupConfigPaths, Config, HttpConfig, ShutdownConfig};
 use crate::process::{
-    self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_machine,
+    self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
 };
 use crate::{allocator, extensions};
@@ -118,7 +118,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let cluster_id = ClusterId::default();
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
     let access = Arc::new(load_access_control(&config, secrets.clone())?);
-    let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(with_causes)?;
+    let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(error_with_causes)?;
     let listeners = Listeners::bind(&mut config, (&cluster_id, &secrets), fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
     let join_method = JoinMethod::from_config(&config, &service)?;
@@ -142,7 +142,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     service.open(node.clone(), Arc::new(client.clone()), random.next());
     let (dir, me) = (&config.store.dir, node.peer().clone());
     let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
-    let bootstrap = Arc::new(bootstrap.map_err(with_causes)?);
+    let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let formation = Formation {
         node: node.clone(),
         bootstrap: Arc::clone(&bootstrap),
@@ -241,7 +241,7 @@ async fn open_store(
     };
     let has_peers_file = settings.recovery.is_some();
     let node = tokio::select! {
-        opened = Node::open(settings, environment) => opened.map_err(with_causes)?,
+        opened = Node::open(settings, environment) => opened.map_err(error_with_causes)?,
         name = signals.next() => return Err(interrupted_error(name)),
     };
     if let Err(error) = CrashGuard::record_fatal_signals(dir) {
@@ -272,7 +272,7 @@ impl RunningServer {
         let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
         tokio::select! {
             joined = pending_join.run() => if let Err(error) = joined {
-                return StopReason::Failed(with_causes(error));
+                return StopReason::Failed(error_with_causes(error));
             },
             // A node that already knows a leader is a cluster member, so it shuts down gracefully instead of failing.
             name = signals.next() => return match self.node.leader() {
@@ -338,7 +338,9 @@ impl RunningServer {
         }
         self.backups.stop_uploader().await;
         if shutdown.leaves_cluster {
-            join::leave(&self.node, &self.service).await.map_err(with_causes)?;
+            join::leave(&self.node, &self.service)
+                .await
+                .map_err(error_with_causes)?;
             info!("left the cluster");
         }
         if shutdown.transfers_leadership {
@@ -490,11 +492,11 @@ fn build_environment(
 ) -> Result<Environment> {
     Ok(Environment {
         transport: Arc::new(transport),
-        disk: open_log_disk(&config.store.dir).map_err(with_causes)?,
+        disk: open_log_disk(&config.store.dir).map_err(error_with_causes)?,
         clock: Arc::new(WallClock),
         random: Arc::clone(random) as Arc<dyn Random>,
         runner: Runner::Threads,
-        machine: detect_machine(),
+        machine: detect_host_machine(),
         crash_guard: Arc::clone(crash_guard),
     })
 }
@@ -579,7 +581,7 @@ fn could_not<E: Display>(operation: impl Display) -> impl FnOnce(E) -> Error {
 }
 
 /// Converts `error` into an [`Error`] whose message includes the messages of all its causes.
-fn with_causes(error: impl std::error::Error) -> Error {
+fn error_with_causes(error: impl std::error::Error) -> Error {
     Error::msg(error_chain(&error))
 }
 

@@ -75,12 +75,15 @@ pub enum StatusFormat {
 pub fn status(nodes: &NodePool, format: StatusFormat) -> Result<String, Error> {
     let cluster = ClusterClient::new(nodes)?;
     let mut rows = vec![Vec::new(), Vec::new()];
-    if has_tables(&cluster)? {
+    if has_run_tables(&cluster)? {
         rows = cluster.query_with_retry(&[json!([APPLICATIONS_QUERY]), json!([STANDBYS_QUERY])])?;
     }
     let mut lines = Vec::new();
     for application in &rows[0] {
-        let is_up = has_live_owner(&cluster, &read_with_retry(&cluster, integer_column(application, 0))?)?;
+        let is_up = has_live_owner(
+            &cluster,
+            &read_application_with_retry(&cluster, integer_column(application, 0))?,
+        )?;
         let standbys: Vec<&JsonRow> = rows[1].iter().filter(|row| row[0] == application[0]).collect();
         match format {
             StatusFormat::Text => lines.push(format_summary(application, &standbys, is_up)),
@@ -118,7 +121,7 @@ fn format_summary(application: &JsonRow, standbys: &[&JsonRow], is_up: bool) -> 
     );
     for standby in standbys {
         let (machine, address) = (text_column(standby, 1), text_column(standby, 2));
-        let (lag, age) = (count_lag(application, standby), integer_column(standby, 5));
+        let (lag, age) = (standby_lag_commits(application, standby), integer_column(standby, 5));
         let _ = writeln!(
             text,
             "  standby {machine} ({address}): {lag} commits behind, last reported {age} s ago"
@@ -136,14 +139,14 @@ fn format_metrics(application: &JsonRow, standbys: &[&JsonRow], is_up: bool) -> 
     }
     for standby in standbys {
         let labels = format!("{labels},machine={},address={}", standby[1], standby[2]);
-        let lag = count_lag(application, standby);
+        let lag = standby_lag_commits(application, standby);
         lines.push(format!("quorlite_run_standby_lag_commits{{{labels}}} {lag}\n"));
         lines.push(format!("quorlite_run_standby_age_seconds{{{labels}}} {}\n", standby[5]));
     }
     lines
 }
 
-fn count_lag(application: &JsonRow, standby: &JsonRow) -> i64 {
+fn standby_lag_commits(application: &JsonRow, standby: &JsonRow) -> i64 {
     (integer_column(application, 5) - integer_column(standby, 4)).max(0)
 }
 
@@ -177,7 +180,7 @@ pub fn move_application(nodes: &NodePool, name: &str, to: Option<&str>) -> Resul
     with_retry(|| cluster.execute(&[json!([sql, standby[3], before.id, before.epoch])]))?;
     let deadline = Instant::now() + MOVE_TIMEOUT;
     while Instant::now() < deadline {
-        let now = read_with_retry(&cluster, before.id)?;
+        let now = read_application_with_retry(&cluster, before.id)?;
         let (machine, wanted) = (now.owner_field("machine"), text_column(standby, 1));
         if standby[3] == now.epoch {
             return Ok(format!("moved {name} to {wanted} ({})\n", text_column(standby, 2)));
@@ -274,24 +277,24 @@ pub fn remove_application(nodes: &NodePool, name: &str) -> Result<String, Error>
     Ok(format!("removed {name} from the cluster\n"))
 }
 
-fn has_tables(cluster: &ClusterClient) -> Result<bool, ClusterError> {
+fn has_run_tables(cluster: &ClusterClient) -> Result<bool, ClusterError> {
     let query = json!(["SELECT 1 FROM sqlite_schema WHERE name='quorlite_run_app'"]);
     Ok(!cluster.query_with_retry(&[query])?[0].is_empty())
 }
 
 fn find_application(cluster: &ClusterClient, name: &str) -> Result<Application, Error> {
     let query = [json!(["SELECT id FROM quorlite_run_app WHERE name=?", name])];
-    if has_tables(cluster)?
+    if has_run_tables(cluster)?
         && let Some(row) = cluster.query_with_retry(&query)?[0].first()
     {
-        return Ok(read_with_retry(cluster, integer_column(row, 0))?);
+        return Ok(read_application_with_retry(cluster, integer_column(row, 0))?);
     }
     Err(Error::Precondition(format!(
         "the cluster has no application named {name}; `quorlite run status` lists the applications"
     )))
 }
 
-fn read_with_retry(cluster: &ClusterClient, app: i64) -> Result<Application, ClusterError> {
+fn read_application_with_retry(cluster: &ClusterClient, app: i64) -> Result<Application, ClusterError> {
     with_retry(|| read_application(cluster, app))
 }
 
@@ -301,7 +304,7 @@ fn has_live_owner(cluster: &ClusterClient, seen: &Application) -> Result<bool, C
     let deadline = Instant::now() + LEASE_DURATION;
     while !seen.owner.is_empty() && Instant::now() < deadline {
         std::thread::sleep(POLL_INTERVAL);
-        if read_with_retry(cluster, seen.id)?.heartbeat != seen.heartbeat {
+        if read_application_with_retry(cluster, seen.id)?.heartbeat != seen.heartbeat {
             return Ok(true);
         }
     }

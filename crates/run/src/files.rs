@@ -34,7 +34,7 @@ const SMALL_FILE_BYTES_MAX: u64 = 1024 * 1024;
 /// events have arrived. The stored tree is then a state that really existed, e.g. a Git branch does not refer to a
 /// missing object. This limit ensures progress if the application never pauses. Reaching the limit cannot store only
 /// half of a rename, because the application's renames wait for the lock on the `Tracker`, which is held during a sync.
-const ROUNDS_MAX: usize = 8;
+const SYNC_ROUNDS_MAX: usize = 8;
 /// Number of entries that are changed atomically in one request.
 const ENTRIES_PER_REQUEST: usize = 2000;
 /// Number of unused chunks that are deleted in one request.
@@ -108,7 +108,7 @@ impl FileReconciler {
     /// background upload. Returns whether the manifest changed.
     pub fn sync(&mut self, owner: &mut Owner, is_database: DatabaseFilter<'_>) -> Result<bool, OwnerError> {
         let mut upload = ChunkUpload::new(owner.lease());
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..SYNC_ROUNDS_MAX {
             self.read_events(is_database)?;
             if self.dirty.is_empty() {
                 break;
@@ -181,7 +181,7 @@ impl FileReconciler {
     }
 
     /// Returns the entry that the manifest should have for `path`, and adds any new content to `upload`.
-    fn compare(
+    fn compute_entry(
         &mut self,
         path: &Path,
         is_database: DatabaseFilter<'_>,

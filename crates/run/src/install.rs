@@ -60,7 +60,7 @@ impl Installer<'_> {
         }
         self.move_to_kept_dir(&plan.kept, local)?;
         for (path, entry) in local.iter().rev().filter(|(path, _)| !is_in_place(path)) {
-            for location in list_files_of(&self.root.join(path), entry) {
+            for location in with_auxiliary_files(&self.root.join(path), entry) {
                 remove_path(&location, entry).map_err(Error::file(&location))?;
             }
         }
@@ -126,7 +126,7 @@ impl Installer<'_> {
         let name = format!("kept-{}.{:06}", now.as_secs(), now.subsec_micros());
         let kept = self.root.join(STATE_DIR).join(name);
         for path in paths {
-            for path in list_files_of(path, local.get(path).unwrap_or(&Entry::default())) {
+            for path in with_auxiliary_files(path, local.get(path).unwrap_or(&Entry::default())) {
                 let (from, to) = (self.root.join(&path), kept.join(&path));
                 if from.symlink_metadata().is_ok() {
                     let created = std::fs::create_dir_all(to.parent().unwrap_or(&kept));
@@ -146,7 +146,7 @@ impl Installer<'_> {
 }
 
 /// Returns `path` and, if `entry` is a database, the paths of its auxiliary files.
-fn list_files_of(path: &Path, entry: &Entry) -> Vec<PathBuf> {
+fn with_auxiliary_files(path: &Path, entry: &Entry) -> Vec<PathBuf> {
     let suffixes = AUXILIARY_SUFFIXES.iter().filter(|_| entry.kind == EntryKind::Database);
     let auxiliary = suffixes.map(|suffix| with_suffix(path, suffix));
     std::iter::once(path.to_owned()).chain(auxiliary).collect()

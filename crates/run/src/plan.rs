@@ -103,7 +103,7 @@ pub fn scan_local_tree(
 }
 
 /// The versions of the data directory that a [`Plan`] is made from.
-pub struct Versions<'v> {
+pub struct DataDirVersions<'v> {
     /// The data directory.
     pub root: &'v Path,
     /// The result of [`scan_local_tree`].
@@ -118,14 +118,14 @@ pub struct Versions<'v> {
 
 /// What to do with one path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Action {
+enum PathAction {
     Replace,
     Adopt,
     Keep,
     Block,
 }
 
-impl Versions<'_> {
+impl DataDirVersions<'_> {
     /// Compares the versions and decides what to do with each path. `copy` contains the cluster's databases.
     pub fn plan(mut self, copy: &LocalCopy) -> io::Result<Plan> {
         for (path, id) in copy.live_files() {
@@ -151,16 +151,16 @@ impl Versions<'_> {
             // A file cannot be part of the target if its directory is being removed, or if it is a journal or WAL that
             // SQLite would apply to the database installed from the cluster.
             let fits = has_parent(&plan.target, path) && !is_auxiliary_file(path, &is_installed_database);
-            if action == Action::Adopt && local.is_some() && !fits {
-                action = Action::Keep;
+            if action == PathAction::Adopt && local.is_some() && !fits {
+                action = PathAction::Keep;
             }
             match action {
-                Action::Adopt => drop(plan.adopted.insert(path.clone())),
-                Action::Keep if local.is_some_and(|entry| !entry.is_dir()) => plan.kept.push(path.clone()),
-                Action::Block => plan.blocked.push(path.clone()),
-                Action::Keep | Action::Replace => {}
+                PathAction::Adopt => drop(plan.adopted.insert(path.clone())),
+                PathAction::Keep if local.is_some_and(|entry| !entry.is_dir()) => plan.kept.push(path.clone()),
+                PathAction::Block => plan.blocked.push(path.clone()),
+                PathAction::Keep | PathAction::Replace => {}
             }
-            let source = if action == Action::Adopt {
+            let source = if action == PathAction::Adopt {
                 local
             } else {
                 self.cluster.get(path)
@@ -183,28 +183,28 @@ impl Versions<'_> {
         Ok(plan)
     }
 
-    fn choose_action(&self, path: &Path) -> Action {
+    fn choose_action(&self, path: &Path) -> PathAction {
         let (local, old, cluster) = (self.local.get(path), self.baseline.get(path), self.cluster.get(path));
         let is_clean = matches!(self.baseline, Baseline::Clean(_));
         let is_local_file = local.is_some_and(|entry| !entry.is_dir());
         if is_same_content(local, cluster) {
-            Action::Replace
+            PathAction::Replace
         } else if self.is_import && is_clean && is_same_content(local, old) {
             // The cluster's version has changed, but the local version has not. The local file is either outdated or a
             // deliberately restored backup, and only the operator knows which.
-            Action::Block
+            PathAction::Block
         } else if self.is_import || path.parent().is_none() {
-            Action::Adopt
+            PathAction::Adopt
         } else if is_same_content(local, old) || !is_clean && !is_local_file {
-            Action::Replace
+            PathAction::Replace
         } else if matches!(self.baseline, Baseline::Unclean(_)) {
-            Action::Keep
+            PathAction::Keep
         } else if !is_clean || self.is_deletion_or_database(path) {
-            Action::Block
+            PathAction::Block
         } else if is_same_content(old, cluster) {
-            Action::Adopt
+            PathAction::Adopt
         } else {
-            Action::Keep
+            PathAction::Keep
         }
     }
 

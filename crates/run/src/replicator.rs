@@ -16,7 +16,7 @@ use crate::tracker::{Tracker, TrackerError};
 
 /// Between scans, a file that was deferred to a background upload is uploaded only if it has not been written for this
 /// long. This avoids reading a growing file repeatedly.
-const IDLE_TIME: Duration = Duration::from_millis(500);
+const UPLOAD_IDLE_TIME_MIN: Duration = Duration::from_millis(500);
 /// Pause between two requests that delete unused chunks.
 const DELETION_PAUSE: Duration = Duration::from_millis(20);
 
@@ -162,8 +162,8 @@ impl Replicator {
     }
 }
 
-/// Returns whether the file at `location` was last written at least [`IDLE_TIME`] ago.
+/// Returns whether the file at `location` was last written at least [`UPLOAD_IDLE_TIME_MIN`] ago.
 fn is_idle(location: &Path) -> bool {
     let modified = location.metadata().and_then(|metadata| metadata.modified());
-    !modified.is_ok_and(|modified| modified.elapsed().is_ok_and(|age| age < IDLE_TIME))
+    !modified.is_ok_and(|modified| modified.elapsed().is_ok_and(|age| age < UPLOAD_IDLE_TIME_MIN))
 }

@@ -198,7 +198,7 @@ struct Supervisor<'a> {
     epoch: i64,
     runtime: Runtime,
     baseline: Baseline,
-    /// The data directory as of the last call to [`Supervisor::plan_start`].
+    /// The data directory as of the last call to [`Supervisor::plan_takeover`].
     local: Manifest,
     /// Whether the cluster was missing commits that this machine had seen when this process started.
     is_cluster_behind: bool,

@@ -118,7 +118,7 @@ impl SyscallHandler {
         };
         let mut bytes = vec![0; call.arguments[2] as usize];
         let read = read_memory(call.thread, call.arguments[1], &mut bytes);
-        let at = inspect(
+        let at = check_argument(
             call,
             read.and_then(|()| offset.map_or_else(|| read_file_position(call), Ok)),
         )?;
@@ -143,7 +143,8 @@ impl SyscallHandler {
     }
 
     fn handle_unlink(&self, call: &Syscall, path: PathArgument) -> CallResult {
-        let (Some(location), Some(root)) = (resolve_path(call, path)?, inspect(call, read_root(call))?) else {
+        let (Some(location), Some(root)) = (resolve_path(call, path)?, check_argument(call, read_caller_root(call))?)
+        else {
             return Ok(SyscallReply::Continue);
         };
         self.with_tracker(call, self.relative_path(&location), |tracker, path| {
@@ -157,7 +158,7 @@ impl SyscallHandler {
 
     /// Emulates a system call that moves or deletes `databases`: runs `perform`, and replicates the resulting change
     /// before the application continues. If `databases` is empty, lets the kernel execute the call instead.
-    fn emulate(
+    fn emulate_syscall(
         &self,
         tracker: &mut Tracker,
         mut databases: Vec<String>,
@@ -199,7 +200,7 @@ impl SyscallHandler {
     /// Resolves the call's file descriptor to a path relative to the data directory. Returns `None` if the file is not
     /// replicated or has been deleted.
     fn resolve_descriptor_path(&self, call: &Syscall) -> Result<Option<String>, TrackerError> {
-        let Some(location) = inspect(call, std::fs::read_link(proc_path(call, "fd")))? else {
+        let Some(location) = check_argument(call, std::fs::read_link(proc_path(call, "fd")))? else {
             return Ok(None);
         };
         if let Some(path) = self.relative_path(&location) {
@@ -236,7 +237,7 @@ impl SyscallHandler {
                 None => unsupported("the path of a database must be valid UTF-8; rename the database"),
             };
         }
-        let namespace = inspect(call, std::fs::read_link(format!("/proc/{}/ns/mnt", call.thread)))?;
+        let namespace = check_argument(call, std::fs::read_link(format!("/proc/{}/ns/mnt", call.thread)))?;
         if namespace.is_some() && namespace != std::fs::read_link("/proc/self/ns/mnt").ok() {
             return unsupported(
                 "the application has its own mount namespace, in which this path may refer to the data directory; \
@@ -257,13 +258,13 @@ impl SyscallHandler {
 
 /// Checks the result of reading an argument of `call`. Returns `None` if the argument is invalid, e.g. a closed file
 /// descriptor or an unmapped address, in which case the kernel rejects the call.
-fn inspect<T>(call: &Syscall, result: io::Result<T>) -> Result<Option<T>, TrackerError> {
+fn check_argument<T>(call: &Syscall, result: io::Result<T>) -> Result<Option<T>, TrackerError> {
     let source = match result {
         Ok(value) => return Ok(Some(value)),
         Err(error) if error.raw_os_error() == Some(libc::EFAULT) => return Ok(None),
         // `NotFound` can also mean that `/proc` hides the whole process. Treat it as an invalid argument only if the
         // process's root directory can be read.
-        Err(error) if error.kind() == io::ErrorKind::NotFound && read_root(call).is_ok() => return Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && read_caller_root(call).is_ok() => return Ok(None),
         Err(error) => error,
     };
     let name = std::fs::read_to_string(format!("/proc/{}/comm", call.thread)).unwrap_or_default();
@@ -334,22 +335,22 @@ fn read_file_position(call: &Syscall) -> io::Result<u64> {
 }
 
 /// Returns the caller's root directory, which differs from `/` after `chroot`.
-fn read_root(call: &Syscall) -> io::Result<PathBuf> {
+fn read_caller_root(call: &Syscall) -> io::Result<PathBuf> {
     std::fs::read_link(format!("/proc/{}/root", call.thread))
 }
 
 /// Reads a path from the caller's memory and makes it absolute, resolving symbolic links in its parent directory.
 /// Returns `None` if that directory cannot be reached, in which case it is not in the data directory.
 fn resolve_path(call: &Syscall, (dir, address): PathArgument) -> Result<Option<PathBuf>, TrackerError> {
-    let Some(path) = inspect(call, read_path(call.thread, address))? else {
+    let Some(path) = check_argument(call, read_path(call.thread, address))? else {
         return Ok(None);
     };
     let base = match dir.map(|dir| dir as i32) {
-        _ if path.is_absolute() => read_root(call),
+        _ if path.is_absolute() => read_caller_root(call),
         Some(dir) if dir != libc::AT_FDCWD => std::fs::read_link(format!("/proc/{}/fd/{dir}", call.thread)),
         _ => std::fs::read_link(format!("/proc/{}/cwd", call.thread)),
     };
-    let (Some(base), Some(parent), Some(name)) = (inspect(call, base)?, path.parent(), path.file_name()) else {
+    let (Some(base), Some(parent), Some(name)) = (check_argument(call, base)?, path.parent(), path.file_name()) else {
         return Ok(None);
     };
     let parent = match path.is_absolute() && base != Path::new("/") {
@@ -365,7 +366,7 @@ fn resolve_path(call: &Syscall, (dir, address): PathArgument) -> Result<Option<P
         {
             Ok(None)
         }
-        parent => Ok(inspect(call, parent)?.map(|parent| parent.join(name))),
+        parent => Ok(check_argument(call, parent)?.map(|parent| parent.join(name))),
     }
 }
 

@@ -140,20 +140,25 @@ impl Tracker {
 
     /// Returns the paths of the databases whose commits are replicated.
     pub fn stored_databases(&self) -> impl Iterator<Item = &String> {
-        self.databases.keys().filter(|path| is_stored(&self.databases, path))
+        self.databases
+            .keys()
+            .filter(|path| is_replicated_database(&self.databases, path))
     }
 
     /// Stores all changes to ordinary files, except for the content of files that are deferred to a background upload.
     /// Runs before every commit.
     pub fn sync_files(&mut self) -> Result<(), TrackerError> {
-        let is_database = |path: &Path| path.to_str().is_some_and(|path| is_stored(&self.databases, path));
+        let is_database = |path: &Path| {
+            path.to_str()
+                .is_some_and(|path| is_replicated_database(&self.databases, path))
+        };
         if !self.files.sync(&mut self.owner, &is_database)? {
             return Ok(());
         }
         // A database that was deleted or overwritten stays in the cluster until its replacement has been stored.
         let is_replaced = |path: &String| {
             let kind = self.files.entries.get(Path::new(path)).map(|entry| &entry.kind);
-            !is_stored(&self.databases, path)
+            !is_replicated_database(&self.databases, path)
                 && !self.files.dir.is_excluded(Path::new(path))
                 && !matches!(kind, Some(EntryKind::Database | EntryKind::Pending))
         };
@@ -235,7 +240,7 @@ impl Tracker {
                 self.store_journaled_commits(&journals)?;
             }
             FileRole::Wal(database) => self.handle_wal_reset(database)?,
-            FileRole::Database(database) if is_stored(&self.databases, database) => {
+            FileRole::Database(database) if is_replicated_database(&self.databases, database) => {
                 self.sync_files()?;
                 let inode = self.databases.get(database).map(|database| database.inode);
                 let links = self.files.entries.iter().filter(|(_, entry)| entry.link_group == inode);
@@ -310,7 +315,7 @@ impl Tracker {
 
     /// Prepares a commit to the database at `path`. Fails if the file has content but no SQLite header.
     fn prepare_commit(&mut self, path: &str) -> Result<(), TrackerError> {
-        if is_stored(&self.databases, path) {
+        if is_replicated_database(&self.databases, path) {
             return self.sync_files();
         }
         if self.metadata(path).is_ok_and(|file| file.len() > 0) && !has_database_header(&self.dir.join(path)) {
@@ -349,7 +354,7 @@ impl Tracker {
             // The file has no journal or WAL. Writing it once from start to end, as `cp` does, only creates a copy.
             // Overwriting an existing header, however, is a commit without a journal, which cannot be replicated.
             let is_commit = offset == 0 && bytes.starts_with(DATABASE_MAGIC) && has_database_header(&location);
-            if is_commit || is_stored(&self.databases, path) && self.track_database(path)?.id.is_some() {
+            if is_commit || is_replicated_database(&self.databases, path) && self.track_database(path)?.id.is_some() {
                 return Err(TrackerError::Unsupported(format!(
                     "could not replicate {path}: the database is written without a journal because PRAGMA \
                      journal_mode is OFF or MEMORY; set journal_mode to WAL or DELETE"
@@ -652,6 +657,6 @@ fn open_if_alive(open: impl Fn() -> io::Result<File>) -> io::Result<Option<File>
 }
 
 /// Returns whether `path` is a database whose commits are replicated.
-fn is_stored(databases: &BTreeMap<String, Database>, path: &str) -> bool {
+fn is_replicated_database(databases: &BTreeMap<String, Database>, path: &str) -> bool {
     databases.get(path).is_some_and(|database| database.id.is_some())
 }

@@ -322,7 +322,7 @@ impl Operation {
             }
             Self::LoadChunk(chunk) => node.append_chunk(chunk.clone(), timeout).await?,
             Self::Load(load) => node.finish_load(load.into(), timeout).await?,
-            Self::Resolve(abort) => node.resolve_key(abort.clone(), timeout).await?,
+            Self::Resolve(abort) => node.resolve_write_outcome(abort.clone(), timeout).await?,
             Self::Verify(_) => node.verify(timeout).await?,
             Self::ChangeSettings(change) => node.change_settings(change.clone(), timeout).await?,
         };

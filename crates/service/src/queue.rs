@@ -335,13 +335,13 @@ async fn flush_batch(service: &Service, batch: Batch) {
                 let own = statements.by_ref().take(request.statement_count).collect();
                 let attempt = propose_batch(service, own, &batch.identity).await;
                 let result = retry_while_discarded(service, attempt, &batch.identity).await;
-                count_result(counters, &result, std::slice::from_ref(&request));
+                record_batch_result(counters, &result, std::slice::from_ref(&request));
                 finished.push((request, result));
             }
         }
         attempt => {
             let result = retry_while_discarded(service, attempt, &batch.identity).await;
-            count_result(counters, &result, &batch.requests);
+            record_batch_result(counters, &result, &batch.requests);
             finished.extend(batch.requests.into_iter().map(|request| (request, result.clone())));
         }
     }
@@ -357,7 +357,7 @@ async fn flush_batch(service: &Service, batch: Batch) {
 }
 
 /// Statements that the leader has discarded instead of proposing them. No attempt has taken effect.
-struct Discarded {
+struct DiscardedStatements {
     error: Error,
     statements: Vec<Statement>,
 }
@@ -370,13 +370,13 @@ struct Discarded {
 /// block the queue.
 async fn retry_while_discarded(
     service: &Service,
-    mut attempt: Result<QueueResult, Discarded>,
+    mut attempt: Result<QueueResult, DiscardedStatements>,
     identity: &CallerIdentity,
 ) -> QueueResult {
     let (mut resource_retries, mut limit_retries) = (0, 0);
     let mut backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY_MAX);
     loop {
-        let Discarded { error, statements } = match attempt {
+        let DiscardedStatements { error, statements } = match attempt {
             Ok(result) => return result,
             Err(discarded) => discarded,
         };
@@ -387,7 +387,7 @@ async fn retry_while_discarded(
             }
             // Give up: the request was canceled, is too large, has already crashed two server processes, or has no
             // retries left.
-            _ => return to_failure(&error, NOT_APPENDED),
+            _ => return to_failed_result(&error, NOT_APPENDED),
         };
         record_retry(service, &error);
         tokio::time::sleep(backoff.next_delay()).await;
@@ -397,7 +397,7 @@ async fn retry_while_discarded(
 }
 
 /// Counts the result of one proposal, and logs a failure.
-fn count_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
+fn record_batch_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
     let statements = requests.iter().map(|request| request.statement_count).sum();
     match result {
         QueueResult::Applied(_) => {
@@ -420,7 +420,7 @@ async fn propose_batch(
     service: &Service,
     statements: Vec<Statement>,
     identity: &CallerIdentity,
-) -> Result<QueueResult, Discarded> {
+) -> Result<QueueResult, DiscardedStatements> {
     if statements.is_empty() {
         return Ok(QueueResult::Applied(0));
     }
@@ -457,7 +457,7 @@ async fn propose_batch(
         // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
         if abort_cause.is_some() && reply.as_ref().is_ok_and(WriteReply::is_outcome_lost) {
             let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
-            return Ok(to_failure(&error, OUTCOME_UNKNOWN));
+            return Ok(to_failed_result(&error, OUTCOME_UNKNOWN));
         }
         if let Some(cause) = abort_cause
             .as_ref()
@@ -474,7 +474,7 @@ async fn propose_batch(
                 Some(key) => service.resolve_write(&caller, key).await.transpose(),
                 None => None,
             };
-            reply = earlier_reply.ok_or_else(|| Discarded {
+            reply = earlier_reply.ok_or_else(|| DiscardedStatements {
                 error,
                 statements: mem::take(&mut sql.statements),
             })?;
@@ -485,8 +485,8 @@ async fn propose_batch(
         };
         if error.outcome() == WriteOutcome::Rejected {
             return Ok(match &unknown_outcome_error {
-                Some(unknown) => to_failure(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
-                None => to_failure(&error, NOT_APPENDED),
+                Some(unknown) => to_failed_result(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
+                None => to_failed_result(&error, NOT_APPENDED),
             });
         }
         record_retry(service, &error);
@@ -511,7 +511,7 @@ fn record_retry(service: &Service, error: &Error) {
     warn!(%error, "could not append queued writes to the Raft log; retrying");
 }
 
-fn to_failure(error: &Error, code: &str) -> QueueResult {
+fn to_failed_result(error: &Error, code: &str) -> QueueResult {
     QueueResult::Failed {
         message: error.to_string(),
         code: code.to_owned(),

@@ -55,7 +55,7 @@ const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
 /// An operation that executes SQL is no longer resent once this many attempts have received no response, because the
 /// SQL may be what crashed the leader.
-const NO_RESPONSES_MAX: u32 = 2;
+const ATTEMPTS_WITHOUT_RESPONSE_MAX: u32 = 2;
 
 /// A peer that is not the leader is considered failed if it does not respond to a probe within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -65,7 +65,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const REPLACED_LEADER_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often a node checks that a peer is still alive while it waits for the peer's response.
-const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const PEER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The timeout that is used when the execution time is unlimited but a finite deadline is required.
 const EXECUTION_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -369,7 +369,7 @@ impl Backend {
         });
         let peer_failed = async {
             loop {
-                tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+                tokio::time::sleep(PEER_CHECK_INTERVAL).await;
                 // Raft's heartbeats show that the leader is alive, and the leader enforces the timeouts itself. Any
                 // other peer, such as a former leader, must respond to a probe.
                 if self.node.leader().is_none_or(|leader| leader.id != peer.id)
@@ -588,7 +588,7 @@ impl<'s> RetryState<'s> {
         let is_safe = forwarded.operation.as_ref().is_some_and(|operation| {
             let runs_sql =
                 matches!(operation, Operation::Query(_)) || operation.execution_time_max(&self.backend.node).is_some();
-            let may_resend_sql = !self.is_resent_by_caller && self.no_responses < NO_RESPONSES_MAX;
+            let may_resend_sql = !self.is_resent_by_caller && self.no_responses < ATTEMPTS_WITHOUT_RESPONSE_MAX;
             operation.retryability() == Retryability::Safe && (may_resend_sql || !runs_sql)
         });
         let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);

@@ -202,7 +202,7 @@ impl Service {
             session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         };
-        let (result, submitted) = backend.node.write_with(write, options, caller.timeout).await;
+        let (result, submitted) = backend.node.write_with_options(write, options, caller.timeout).await;
         match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();

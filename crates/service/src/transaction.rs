@@ -729,10 +729,10 @@ impl Service {
         caller: &'a Caller,
         token: TransactionToken,
     ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
-        Box::pin(self.commit_locally_inner(caller, token))
+        Box::pin(self.commit_locally(caller, token))
     }
 
-    async fn commit_locally_inner(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+    async fn commit_locally(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         let id = token.id();
         let open = match self.0.transactions.find(id) {
             Ok(open) => open,

@@ -45,7 +45,7 @@ use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Disk space needed for a vacuumed backup, as a multiple of the database size.
-const VACUUM_SPACE_PER_DATABASE_BYTE: u64 = 2;
+const VACUUM_SPACE_FACTOR: u64 = 2;
 
 /// How long a follower may take to catch up with the leader before it forwards the backup request to the leader
 /// instead.
@@ -179,10 +179,7 @@ fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::
         return Ok(());
     }
     let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
-    let (needed, available) = (
-        VACUUM_SPACE_PER_DATABASE_BYTE * database_bytes,
-        node.disk_headroom_bytes(),
-    );
+    let (needed, available) = (VACUUM_SPACE_FACTOR * database_bytes, node.disk_headroom_bytes());
     if needed > available {
         return Err(store::Error::ApplyPaused(format!(
             "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
@@ -262,7 +259,7 @@ impl BackupOrigin for Node {
 fn write_uncompressed(backup: BackupSnapshot, sink: &mut BackupSink) -> Result<(), sqlite::Error> {
     backup.write(&mut |part| {
         stop_if_disconnected(match part {
-            BackupChunk::Large(bytes) => sink.send_large(bytes),
+            BackupChunk::Large(bytes) => sink.send_without_copying(bytes),
             BackupChunk::Small(bytes) => sink.write_all(bytes),
         })
     })
@@ -321,7 +318,7 @@ impl BackupSink {
     }
 
     /// Flushes the buffer, and then sends `bytes` without copying them.
-    fn send_large(&mut self, bytes: Bytes) -> io::Result<()> {
+    fn send_without_copying(&mut self, bytes: Bytes) -> io::Result<()> {
         if !self.buffer.is_empty() {
             self.send_buffer()?;
         }

@@ -199,7 +199,7 @@ pub fn classify(statement: &str) -> StatementKind {
     let mut words = tokenize(statement);
     let mut verb = words.next().unwrap_or_default();
     if verb.eq_ignore_ascii_case("WITH") {
-        verb = find_verb_after_common_tables(&mut words).unwrap_or_default();
+        verb = find_verb_after_ctes(&mut words).unwrap_or_default();
     }
     match verb.to_ascii_uppercase().as_str() {
         "SELECT" | "VALUES" | "EXPLAIN" => StatementKind::Query,
@@ -215,7 +215,7 @@ pub fn classify(statement: &str) -> StatementKind {
 }
 
 /// Skips the common table expressions after WITH, and returns the keyword that starts the statement itself.
-fn find_verb_after_common_tables<'q>(words: &mut Tokens<'q>) -> Option<&'q str> {
+fn find_verb_after_ctes<'q>(words: &mut Tokens<'q>) -> Option<&'q str> {
     let (mut depth, mut previous) = (0_usize, "");
     for word in words {
         match word {

@@ -1,7 +1,7 @@
 //! Counts the memory that SQLite allocates toward the node's memory budget.
 //!
 //! SQLite runs a statement on a single thread, so its allocator charges a thread-local account, which is active during
-//! a [`MemoryScope`]. The account reserves memory from the node's shared memory pool in steps of [`STEP_BYTES`]. The
+//! a [`MemoryScope`]. The account reserves memory from the node's shared memory pool in steps of [`RESERVATION_STEP_BYTES`]. The
 //! first step needs no reservation, so a small read, such as a primary key lookup, never accesses the pool.
 
 use std::cell::{Cell, RefCell};
@@ -13,11 +13,11 @@ use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 
 /// The granularity in bytes with which a [`MemoryAccount`] reserves memory from the node's memory pool.
-const STEP_BYTES: i64 = 256 * 1024;
+const RESERVATION_STEP_BYTES: i64 = 256 * 1024;
 
 /// If a [`MemoryScope`] has reserved more than this many bytes when it ends, the allocator returns its free memory to
 /// the kernel.
-const RELEASE_ABOVE_BYTES: usize = 4 << 20;
+const RELEASE_THRESHOLD_BYTES: usize = 4 << 20;
 
 /// Size of a connection's page cache in KiB, unless the node is short of memory. This is SQLite's default.
 pub(crate) const CACHE_KIB_MAX: usize = 2048;
@@ -114,7 +114,9 @@ impl MemoryScope {
     fn begin(share: Share, write_bytes_max: Option<i64>) -> Self {
         ACCOUNT.with(|account| {
             account.used.set(0);
-            account.granted.set(STEP_BYTES.min(write_bytes_max.unwrap_or(i64::MAX)));
+            account
+                .granted
+                .set(RESERVATION_STEP_BYTES.min(write_bytes_max.unwrap_or(i64::MAX)));
             account.write_bytes_max.set(write_bytes_max);
             account.reservation.replace(Reservation::new(share));
             account.denial.set(None);
@@ -134,7 +136,7 @@ impl Drop for MemoryScope {
             account.granted.set(i64::MAX);
             account.reservation.replace(Reservation::new(Share::Results))
         });
-        if reservation.bytes() > RELEASE_ABOVE_BYTES {
+        if reservation.bytes() > RELEASE_THRESHOLD_BYTES {
             memory::release_free_memory();
         }
     }
@@ -145,7 +147,7 @@ impl MemoryAccount {
     #[cold]
     fn request_more_memory(&self, used: i64) -> bool {
         let mut reservation = self.reservation.borrow_mut();
-        let granted = used + STEP_BYTES;
+        let granted = used + RESERVATION_STEP_BYTES;
         match self.write_bytes_max.get() {
             Some(bytes_max) if used > bytes_max => {
                 record_limit_exceeded("write", bytes_max);
@@ -159,7 +161,7 @@ impl MemoryAccount {
                 // Do not reserve memory for the page cache, which is already counted in `Share::Caches`. Also exempt
                 // three more steps, so that an ordinary query works even while large queries occupy all of
                 // `Share::Results`.
-                let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * STEP_BYTES as usize;
+                let free_bytes = PageCacheBudget::for_readers().cache_kib * 1024 + 3 * RESERVATION_STEP_BYTES as usize;
                 if let Err(denial) = reservation.try_resize((granted as usize).saturating_sub(free_bytes)) {
                     self.denial.set(Some(denial));
                     return false;

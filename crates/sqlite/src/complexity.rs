@@ -27,7 +27,7 @@ const SCHEMA_TOO_LARGE_MESSAGE: &str =
 
 /// [`check_statement_size`] accepts SQL shorter than this many bytes without estimating its cost. Such a statement has
 /// few tokens, and SQLite's parser limits its nesting.
-const ESTIMATE_SQL_BYTES_MIN: usize = 16 * 1024;
+const ESTIMATE_THRESHOLD_BYTES: usize = 16 * 1024;
 
 /// Maximum nesting depth of parentheses, which is the limit of SQLite's parser.
 const PARENTHESIS_DEPTH_MAX: usize = 2500;
@@ -187,7 +187,7 @@ fn is_trigger(sql: &str) -> bool {
 ///
 /// Returns the message for the client.
 pub(crate) fn check_statement_size(sql: &str) -> Result<(), &'static str> {
-    if sql.len() < ESTIMATE_SQL_BYTES_MIN {
+    if sql.len() < ESTIMATE_THRESHOLD_BYTES {
         return Ok(());
     }
     let estimate = estimate_cost(sql, |_| {});

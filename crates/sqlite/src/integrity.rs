@@ -88,7 +88,7 @@ pub(crate) fn check_integrity(
         corruption_max,
     };
     let error = match check.check_whole_database() {
-        Err(error) if is_unsupported(&error) => error,
+        Err(error) if is_missing_feature_error(&error) => error,
         report => return report,
     };
     // The whole-database check fails if even one table needs an unavailable feature, such as a custom tokenizer. Fall
@@ -101,7 +101,7 @@ pub(crate) fn check_integrity(
     };
     for table in tables {
         match check.run_pragma(&table) {
-            Err(error) if is_unsupported(&error) => {}
+            Err(error) if is_missing_feature_error(&error) => {}
             result => report.corruption.extend(result?.corruption),
         }
     }
@@ -130,7 +130,7 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
 
 /// Returns whether `error` is the generic `SQLITE_ERROR`, which SQLite returns when a collation, tokenizer, module or
 /// function is unavailable. Such an error does not mean that the file is corrupt.
-fn is_unsupported(error: &rusqlite::Error) -> bool {
+fn is_missing_feature_error(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::Unknown)
 }
 
@@ -226,7 +226,7 @@ pub(crate) fn reindex_all(connection: &Connection) -> rusqlite::Result<()> {
         match connection.execute_batch(&format!("REINDEX main.{index}")) {
             // The index needs a collation that only the application that created the database provides. Skip the index:
             // SQLite rejects all writes to it, so Quorlite has never modified it.
-            Err(error) if is_unsupported(&error) => {}
+            Err(error) if is_missing_feature_error(&error) => {}
             rebuilt => rebuilt?,
         }
     }

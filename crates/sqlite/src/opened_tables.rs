@@ -26,7 +26,7 @@ const SELECT_ROOT_PAGES: &str =
 ///
 /// * a view or trigger whose definition contains `USING` or `NATURAL`
 /// * a view, trigger or virtual table whose definition mentions the schema table
-const SELECT_HIDDEN_READ: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
+const SELECT_UNREPORTED_READ_SOURCE: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
      WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
      OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";
 const SELECT_VIEW: &str = "SELECT 1 FROM main.sqlite_schema WHERE type='view' AND name=?1 COLLATE NOCASE";
@@ -48,7 +48,7 @@ const ROOT_PAGE_COLUMN: i64 = 3;
 pub(crate) struct TableNames {
     by_root_page: HashMap<i64, String>,
     by_address: HashMap<Vec<u8>, String>,
-    /// Whether [`SELECT_HIDDEN_READ`] returned a row, i.e. whether any statement may read tables that SQLite does not
+    /// Whether [`SELECT_UNREPORTED_READ_SOURCE`] returned a row, i.e. whether any statement may read tables that SQLite does not
     /// report to the authorizer.
     schema_may_hide_tables: bool,
     /// The addresses of the virtual tables that may read a view. Empty unless `schema_may_hide_tables` is set.
@@ -103,16 +103,18 @@ impl TableNames {
             Ok(())
         };
         read_root_pages().map_err(to_sql_error)?;
-        let hidden_read = connection.query_row(SELECT_HIDDEN_READ, [], |_| Ok(())).optional();
+        let hidden_read = connection
+            .query_row(SELECT_UNREPORTED_READ_SOURCE, [], |_| Ok(()))
+            .optional();
         names.schema_may_hide_tables = hidden_read.map_err(to_sql_error)?.is_some();
         for name in virtual_tables.iter().map(AsRef::as_ref) {
-            // Skip views. The bytecode of a view opens the virtual tables that the view reads, so `find_address` would
+            // Skip views. The bytecode of a view opens the virtual tables that the view reads, so `find_virtual_table_address` would
             // record one of those tables under the name of the view.
             let view = connection.query_row(SELECT_VIEW, [name], |_| Ok(())).optional();
             if view.map_err(to_sql_error)?.is_some() {
                 continue;
             }
-            if let Some(address) = find_address(cached_connection, name)? {
+            if let Some(address) = find_virtual_table_address(cached_connection, name)? {
                 names.by_address.insert(address, name.to_owned());
             }
         }
@@ -143,7 +145,8 @@ impl TableNames {
         let (views, tables): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(is_view, ..)| *is_view);
         for (_, table, definition) in &tables {
             for (_, view, _) in views.iter().filter(|(.., name)| definition.contains(name)) {
-                self.view_readers.extend(find_address(cached_connection, table)?);
+                self.view_readers
+                    .extend(find_virtual_table_address(cached_connection, table)?);
                 if let Some(mut statement) = prepare_scan(cached_connection, "*", view)? {
                     let opened = self.opened_by(&mut statement)?;
                     self.opened_through_views.extend(&opened);
@@ -214,7 +217,7 @@ impl TableNames {
 }
 
 /// Returns the address of the virtual table `name`, or `None` if there is no such virtual table.
-fn find_address(cached_connection: &CachedConnection, name: &str) -> Result<Option<Vec<u8>>, SqlError> {
+fn find_virtual_table_address(cached_connection: &CachedConnection, name: &str) -> Result<Option<Vec<u8>>, SqlError> {
     let mut found = None;
     if let Some(mut statement) = prepare_scan(cached_connection, "1", name)? {
         statement.for_each_instruction(|instruction| {

@@ -113,9 +113,9 @@ impl WorkloadClient {
                 0 => self.run_write(),
                 1 => self.run_read(true),
                 2 => self.run_read(false),
-                3 => self.send_bulk_write(),
+                3 => self.insert_large_blob(),
                 4 => self.send_untracked_write(&[Statement::new("VACUUM")]),
-                5 => self.send_edge_case(),
+                5 => self.send_edge_case_request(),
                 6 => self.replay_keyed_write(),
                 7 => self.run_register_operation(),
                 8 => self.run_list_transaction(),
@@ -383,14 +383,14 @@ impl WorkloadClient {
     }
 
     /// Inserts a large blob to grow the database, so that snapshot transfers last long enough to be hit by faults.
-    fn send_bulk_write(&mut self) {
-        let statements = workload::bulk_statements(self.rng.between(1_000, 200_000), self.rng.one_in(2));
+    fn insert_large_blob(&mut self) {
+        let statements = workload::random_blob_statements(self.rng.between(1_000, 200_000), self.rng.one_in(2));
         self.send_untracked_write(&statements);
     }
 
     /// Sends a request that is hard to execute deterministically (see `checkers::edge_cases`). The request may succeed
     /// or fail, as long as it has the same effect on every node.
-    fn send_edge_case(&mut self) {
+    fn send_edge_case_request(&mut self) {
         let (statements, is_atomic) = edge_cases::random_request(&mut self.rng);
         let path = if is_atomic {
             "/db/execute"

@@ -132,7 +132,7 @@ impl ChangeFeedConsumer {
             matches!(outcome, Ok(true)) && copy.index < through
         });
         let suite = &self.round.suite;
-        suite.counts.add_many("change feed messages", messages);
+        suite.counts.add_amount("change feed messages", messages);
         match outcome {
             Ok(true) => self.copy = Some(copy),
             Ok(false) => suite.counts.add("change feed resets"),

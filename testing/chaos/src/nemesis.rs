@@ -108,7 +108,7 @@ impl FaultInjector {
             }
             Repair::HealRoute(from, to) => suite.proxy.route(*from, *to).heal(),
             Repair::ClearDiskDelay(node) => suite.nodes[*node].disk.set_fsync_delay(0)?,
-            Repair::FreeDisk(node) => suite.nodes[*node].free_disk()?,
+            Repair::FreeDisk(node) => suite.nodes[*node].free_disk_space()?,
             Repair::StartCopy(node) => suite.nodes[*node].copy.start()?,
             Repair::RemoveCopy(node) => {
                 let node = &suite.nodes[*node];
@@ -234,7 +234,7 @@ impl FaultInjector {
                 .map(|thread| thread.join().map_err(panicked)?)
                 .collect()
         });
-        suite.counts.add_many("bytes lost in power cuts", lost?.iter().sum());
+        suite.counts.add_amount("bytes lost in power cuts", lost?.iter().sum());
         for node in nodes {
             self.schedule_repair(0, 800, Repair::Start(*node));
         }
@@ -284,7 +284,7 @@ impl FaultInjector {
     }
 
     fn fill_disk(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
-        if self.node(node).expect_full_disk() {
+        if self.node(node).allow_exit_on_full_disk() {
             self.record_fault(fault, &self.node(node).name);
             let left = if fault == FaultKind::LowDisk {
                 LOW_DISK_FREE_BYTES
@@ -303,7 +303,10 @@ impl FaultInjector {
             let delay_us = u32::try_from(self.rng.between(1_000, 300_000)).unwrap_or(1_000);
             self.node(node).disk.set_fsync_delay(delay_us)?;
             self.schedule_repair(200, 3000, Repair::ClearDiskDelay(node));
-        } else if self.node(node).expect_disk_error(fault == FaultKind::FailedFsync) {
+        } else if self
+            .node(node)
+            .allow_exit_on_disk_error(fault == FaultKind::FailedFsync)
+        {
             self.record_fault(fault, &self.node(node).name);
             let number = u32::try_from(self.rng.between(1, 30)).unwrap_or(1);
             let disk = &self.node(node).disk;

@@ -324,13 +324,13 @@ impl NodeProcess {
 
     /// Allows the process to exit because of an injected disk error. A simulated power loss follows the exit. Returns
     /// `false` if the process is not running or another exit is already expected.
-    pub fn expect_disk_error(&self, is_fsync: bool) -> bool {
+    pub fn allow_exit_on_disk_error(&self, is_fsync: bool) -> bool {
         self.expect_exit(ExpectedExit::DiskError { is_fsync })
     }
 
     /// Allows the process to exit because its disk is full. Returns `false` if the process is not running or another
     /// exit is already expected.
-    pub fn expect_full_disk(&self) -> bool {
+    pub fn allow_exit_on_full_disk(&self) -> bool {
         self.expect_exit(ExpectedExit::DiskFull)
     }
 
@@ -344,7 +344,7 @@ impl NodeProcess {
     }
 
     /// Frees the space on a full disk.
-    pub fn free_disk(&self) -> Result<()> {
+    pub fn free_disk_space(&self) -> Result<()> {
         self.disk.remove_ballast()?;
         let mut state = self.state.lock();
         if state.expected_exit == Some(ExpectedExit::DiskFull) {
@@ -361,7 +361,7 @@ impl NodeProcess {
     /// Fails if the disk cannot be restored, or if the process kept running after a failed fsync (invariant D5).
     pub fn heal(&self, seed: u64) -> Result<()> {
         self.resume();
-        self.free_disk()?;
+        self.free_disk_space()?;
         self.disk.shift_clock(0)?;
         let has_injected_error = self.disk.clear_faults()? > 0;
         if let Some(ExpectedExit::DiskError { is_fsync }) = self.current_expected_exit() {

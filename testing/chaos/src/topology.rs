@@ -178,7 +178,7 @@ impl Topology {
     pub fn block(&self, from: NodeIndex, to: NodeIndex) -> Result<()> {
         let mut active = self.rules.lock();
         let mut lines = Vec::new();
-        for rule in self.drop_rules(from, to) {
+        for rule in self.packet_drop_rules(from, to) {
             let count = active.entry(rule.clone()).or_default();
             *count += 1;
             if *count == 1 {
@@ -192,7 +192,7 @@ impl Topology {
     pub fn unblock(&self, from: NodeIndex, to: NodeIndex) -> Result<()> {
         let mut active = self.rules.lock();
         let mut lines = Vec::new();
-        for rule in self.drop_rules(from, to) {
+        for rule in self.packet_drop_rules(from, to) {
             let count = active.entry(rule.clone()).or_default();
             *count = count.saturating_sub(1);
             if *count == 0 {
@@ -203,7 +203,7 @@ impl Topology {
         shell::run_with_input(&["ip", "-batch", "-"], &lines.join("\n")).map(drop)
     }
 
-    fn drop_rules(&self, from: NodeIndex, to: NodeIndex) -> Vec<String> {
+    fn packet_drop_rules(&self, from: NodeIndex, to: NodeIndex) -> Vec<String> {
         let rule = |one: Ipv4Addr, other: Ipv4Addr| format!("prio 10 from {one} to {other} blackhole");
         vec![
             // The three rules drop, in order: packets on connections that `from` opened (direct or proxied), replies on

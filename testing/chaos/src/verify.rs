@@ -20,7 +20,7 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Minimum time between the end of the faults and the final write. It lets client requests that are still in flight
 /// finish or time out.
-const DRAIN_TIME: Duration = Duration::from_secs(3);
+const REQUEST_DRAIN_TIME: Duration = Duration::from_secs(3);
 
 impl Round {
     /// Waits for the cluster to recover, reads every node's final state, and runs the checkers. Also checks that the
@@ -45,11 +45,11 @@ impl Round {
         }
         suite
             .counts
-            .add_many("ms to recover", u64::try_from(begin.elapsed().as_millis())?);
+            .add_amount("ms to recover", u64::try_from(begin.elapsed().as_millis())?);
         suite
             .counts
             .record_max("longest recovery, ms", u64::try_from(begin.elapsed().as_millis())?);
-        std::thread::sleep(DRAIN_TIME.saturating_sub(begin.elapsed()));
+        std::thread::sleep(REQUEST_DRAIN_TIME.saturating_sub(begin.elapsed()));
         let last = [Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")];
         let index = match suite.write_with_retry(&last, deadline) {
             Ok(index) => index,

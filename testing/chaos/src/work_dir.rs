@@ -12,7 +12,7 @@ const WORK_DIR_PREFIX: &str = "quorlite-chaos-";
 
 /// Minimum age of a work directory that another run may delete. A newer directory may belong to a suite that has not
 /// locked it yet.
-const STALE_AGE_MIN: Duration = Duration::from_secs(60);
+const STALE_DIR_AGE_MIN: Duration = Duration::from_secs(60);
 
 /// Where the logs and data of a failed run are saved.
 const ARTIFACTS_DIR: &str = "target/suite";
@@ -93,7 +93,7 @@ fn remove_stale_dirs(parent: &Path) {
             .and_then(|metadata| metadata.modified())
             .ok()
             .and_then(|at| at.elapsed().ok());
-        if !is_work_dir || age.is_none_or(|age| age < STALE_AGE_MIN) {
+        if !is_work_dir || age.is_none_or(|age| age < STALE_DIR_AGE_MIN) {
             continue;
         }
         let lock = File::open(entry.path().join("lock"));

@@ -22,7 +22,7 @@ impl EventCounts {
     }
 
     /// Adds `amount` to a counter.
-    pub fn add_many(&self, name: &'static str, amount: u64) {
+    pub fn add_amount(&self, name: &'static str, amount: u64) {
         *self.0.lock().entry(name).or_default() += amount;
     }
 

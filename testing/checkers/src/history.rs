@@ -199,7 +199,7 @@ impl HistoryRecorder {
     }
 
     /// Records a content hash.
-    pub fn record_sample(&self, sample: HashSample) {
+    pub fn record_hash_sample(&self, sample: HashSample) {
         self.inner.lock().samples.push(sample);
     }
 

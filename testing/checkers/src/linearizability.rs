@@ -99,7 +99,7 @@ fn apply_action(state: i64, action: RegisterAction) -> Option<i64> {
 /// Two operations are interchangeable if both have unknown outcomes, they have the same precondition, and no operation
 /// reads or expects the value that either one sets. Each of them can take effect at any time after the later one
 /// starts, or never, so swapping them in a valid order yields another valid order.
-fn find_twins(operations: &[RegisterOperation]) -> Vec<Option<usize>> {
+fn find_interchangeable_predecessors(operations: &[RegisterOperation]) -> Vec<Option<usize>> {
     let observed: HashSet<i64> = operations
         .iter()
         .filter_map(|operation| match operation.action {
@@ -131,7 +131,7 @@ struct Search {
     /// The operations on the register, sorted by start time.
     operations: Vec<RegisterOperation>,
     /// For each operation, the index of the latest earlier operation that is interchangeable with it. See
-    /// [`find_twins`].
+    /// [`find_interchangeable_predecessors`].
     twins: Vec<Option<usize>>,
     linearized: OperationSet,
     /// Number of operations with a known outcome that are not linearized yet. The search succeeds when this reaches 0.
@@ -159,7 +159,7 @@ impl Search {
             linearized: OperationSet(vec![0; operations.len().div_ceil(64)].into()),
             remaining: operations.iter().filter(|operation| operation.end.is_some()).count(),
             visited: HashSet::new(),
-            twins: find_twins(&operations),
+            twins: find_interchangeable_predecessors(&operations),
             operations,
         }
     }

@@ -233,7 +233,7 @@ impl DependencyGraph {
             edges: vec![Vec::new(); transactions.len()],
             transactions: transactions.len(),
         };
-        graph.add_append_edges(appends, orders);
+        graph.add_write_write_edges(appends, orders);
         graph.add_read_edges(transactions, appends, orders);
         graph.add_real_time_edges(transactions);
         graph
@@ -247,7 +247,7 @@ impl DependencyGraph {
         }
     }
 
-    fn add_append_edges(&mut self, appends: &AppendIndex, orders: &BTreeMap<u64, &[i64]>) {
+    fn add_write_write_edges(&mut self, appends: &AppendIndex, orders: &BTreeMap<u64, &[i64]>) {
         for (list, order) in orders {
             for pair in order.windows(2) {
                 if let [one, next] = pair {
@@ -369,7 +369,7 @@ impl DependencyGraph {
                 }
                 from.insert(*to, (node, *edge));
                 if *to == start {
-                    return Some(trace_cycle(&from, start));
+                    return Some(reconstruct_cycle(&from, start));
                 }
                 queue.push_back(*to);
             }
@@ -378,7 +378,7 @@ impl DependencyGraph {
     }
 }
 
-fn trace_cycle(from: &BTreeMap<usize, (usize, Edge)>, start: usize) -> Vec<(usize, Edge)> {
+fn reconstruct_cycle(from: &BTreeMap<usize, (usize, Edge)>, start: usize) -> Vec<(usize, Edge)> {
     let mut path = Vec::new();
     let mut at = start;
     while let Some((before, edge)) = from.get(&at) {

@@ -30,7 +30,7 @@ const LIST_COUNT: u64 = 40;
 const ACTIVE_LIST_COUNT: u64 = 3;
 
 /// A client advances its window of active lists by one list after this many transactions.
-const TRANSACTIONS_PER_LIST: u64 = 6;
+const TRANSACTIONS_PER_WINDOW_STEP: u64 = 6;
 
 /// Maximum number of steps in a list transaction.
 const TRANSACTION_STEPS_MAX: u64 = 4;
@@ -140,7 +140,7 @@ impl IdBase {
     /// client's sequence of transactions, and determines which lists are active. `value` supplies the values to append,
     /// and must return a different value on every call.
     pub fn random_transaction(self, rng: &mut SeededRng, number: u64, mut value: impl FnMut() -> i64) -> Vec<ListStep> {
-        let first = (number / TRANSACTIONS_PER_LIST).min(LIST_COUNT - ACTIVE_LIST_COUNT);
+        let first = (number / TRANSACTIONS_PER_WINDOW_STEP).min(LIST_COUNT - ACTIVE_LIST_COUNT);
         let count = rng.between(1, TRANSACTION_STEPS_MAX + 1);
         let step = |_| {
             let list = self.0 + 1 + first + rng.below(ACTIVE_LIST_COUNT);
@@ -241,7 +241,7 @@ pub fn parse_list(text: &str) -> Option<Vec<i64>> {
 /// Returns statements whose effects the history does not track. The statements insert a random blob that is `bytes`
 /// bytes long and, if `is_trimming` is true, delete up to two random rows. They grow the database, and make a replica
 /// diverge if it uses node-local random numbers.
-pub fn bulk_statements(bytes: u64, is_trimming: bool) -> Vec<Statement> {
+pub fn random_blob_statements(bytes: u64, is_trimming: bool) -> Vec<Statement> {
     let mut statements = vec![make_statement("INSERT INTO bulk(data) VALUES(randomblob(?))", &[bytes])];
     if is_trimming {
         let trim = "DELETE FROM bulk WHERE id IN (SELECT id FROM bulk ORDER BY random() LIMIT 2)";

@@ -45,7 +45,7 @@ impl StoppableTask {
 
 /// Maximum number of chunks into which a response body is split. After [`TestBucket::slow_down_responses`], the server
 /// pauses before each chunk.
-const RESPONSE_CHUNKS: u32 = 30;
+const RESPONSE_CHUNKS_MAX: u32 = 30;
 
 /// A fault to inject into requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -173,7 +173,7 @@ impl TestBucket {
 
     /// Slows down each response so that sending its body takes `time`.
     pub fn slow_down_responses(&self, time: Duration) {
-        lock_state(&self.state).pause = time / RESPONSE_CHUNKS;
+        lock_state(&self.state).pause = time / RESPONSE_CHUNKS_MAX;
     }
 
     /// Truncates the next `count` responses halfway.
@@ -254,7 +254,7 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
             } else {
                 response.body.len()
             };
-            for part in response.body[..sent].chunks(response.body.len() / RESPONSE_CHUNKS as usize + 1) {
+            for part in response.body[..sent].chunks(response.body.len() / RESPONSE_CHUNKS_MAX as usize + 1) {
                 // Do not call `sleep` if there is no pause, because even a zero-length Tokio sleep can take a
                 // millisecond.
                 if !pause.is_zero() {
@@ -487,7 +487,10 @@ impl State {
         // `key` omits the first path segment, which is `storage`, `upload` or `session`.
         if let Some(id) = request.key.strip_prefix("of-google/") {
             return Some(
-                self.handle_google_part(id.parse().expect("the upload session ID should be an integer"), request),
+                self.handle_google_upload_part(
+                    id.parse().expect("the upload session ID should be an integer"),
+                    request,
+                ),
             );
         }
         if let Some(rest) = request.key.strip_prefix("storage/v1/b/") {
@@ -569,7 +572,7 @@ impl State {
     }
 
     /// Stores a part of a resumable upload, or cancels the upload.
-    fn handle_google_part(&mut self, id: usize, request: &Request) -> Response {
+    fn handle_google_upload_part(&mut self, id: usize, request: &Request) -> Response {
         if request.method == "DELETE" {
             self.incomplete_uploads.remove(&id);
             return Response::status(499);

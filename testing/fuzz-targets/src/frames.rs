@@ -213,6 +213,6 @@ fn encode_message(message: impl Message) -> Option<Bytes> {
 }
 
 /// Returns the handshake that opens `channel`, for use as a seed input for the fuzzer.
-pub fn encode_hello(channel: Channel) -> [u8; HELLO_BYTES] {
+pub fn encode_handshake(channel: Channel) -> [u8; HELLO_BYTES] {
     Hello::new(channel).encode()
 }

@@ -23,7 +23,7 @@ use service::operation::{
 };
 use service::route::{NodeDescription, PeerRecord};
 
-use crate::frames::encode_hello;
+use crate::frames::encode_handshake;
 
 /// Dictionary tokens for JSON.
 pub const JSON_DICTIONARY: &[&str] = &[
@@ -270,7 +270,7 @@ pub fn frame_seeds() -> Vec<Vec<u8>> {
         Channel::Service,
         Channel::Admission,
     ] {
-        frames.push([&[0], &encode_hello(channel)[..]].concat());
+        frames.push([&[0], &encode_handshake(channel)[..]].concat());
     }
     let header = frame::encode_header(b"frame", 8).unwrap_or_default();
     frames.push([&[1, 3], &header[..], b"frame", &header[..], b"frame", &header[..7]].concat());
@@ -381,7 +381,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
         coordinator: 7,
         number: 1,
         voters: peer.clone().into_iter().collect(),
-        secret: Some(sample_secret()),
+        secret: Some(sample_cluster_secret()),
     };
     let cluster_requests = [
         PeerRequestKind::Describe(DescribeRequest {}),
@@ -501,12 +501,12 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
         PeerResponseKind::Failed(service::Error::new(service::FailureKind::Busy, "later")),
         PeerResponseKind::NotLeader(sample_peer()),
         PeerResponseKind::Aborted("broke".to_owned()),
-        PeerResponseKind::Admitted(sample_secret()),
+        PeerResponseKind::Admitted(sample_cluster_secret()),
     ]
     .into_iter()
 }
 
-fn sample_secret() -> SecretRecord {
+fn sample_cluster_secret() -> SecretRecord {
     SecretRecord { bytes: vec![7; 32] }
 }
 

@@ -188,7 +188,7 @@ pub fn stop_simulating_upgrade(dir: &Path) {
 }
 
 /// Returns whether the node at `path` simulates the next release.
-pub fn is_upgraded(path: &Path) -> bool {
+pub fn is_simulating_upgrade(path: &Path) -> bool {
     UPGRADED_DIRS.contains_ancestor_of(path)
 }
 

@@ -15,7 +15,7 @@ use crate::rng::SeededRng;
 const INTACT_TAIL_BYTES: usize = 8 * 1024;
 
 /// Maximum number of bits flipped per fault.
-pub const BITS_MAX: u64 = 4;
+pub const FLIPPED_BITS_MAX: u64 = 4;
 
 /// The size of a disk block. A misdirected write overwrites one block.
 pub const BLOCK_BYTES: usize = 4096;
@@ -23,7 +23,7 @@ pub const BLOCK_BYTES: usize = 4096;
 /// A kind of disk corruption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CorruptionKind {
-    /// Up to [`BITS_MAX`] nearby bits flip, as in a bad sector.
+    /// Up to [`FLIPPED_BITS_MAX`] nearby bits flip, as in a bad sector.
     BitFlips,
     /// One block is overwritten with the content of another.
     MisdirectedWrite,
@@ -75,7 +75,7 @@ fn corrupt_segments(disk: &MemDisk, segments: &[Segment], kind: CorruptionKind, 
 /// bytes.
 fn flip_bits(disk: &MemDisk, segments: &[Segment], limit: usize, rng: &mut SeededRng) -> bool {
     let start = rng.index(limit);
-    for _ in 0..=rng.below(BITS_MAX) {
+    for _ in 0..=rng.below(FLIPPED_BITS_MAX) {
         let mut offset = (start + rng.index(64)).min(limit - 1);
         for (name, used) in segments {
             if offset < *used {

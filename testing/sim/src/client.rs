@@ -125,8 +125,8 @@ impl SimClient {
                 self.queue_write(permit);
                 continue;
             }
-            if self.should_run_interactive() {
-                self.run_interactive().await;
+            if self.should_run_interactive_transaction() {
+                self.run_interactive_transaction().await;
                 drop(permit);
                 continue;
             }
@@ -297,7 +297,7 @@ impl SimClient {
     ) -> AttemptResult {
         let key = key.map(|key| api::with_body_hash(key, &statements));
         if self.http_rng.one_in(3) {
-            return self.attempt_over_http(&statements, (kind, is_atomic), key).await;
+            return self.attempt_write_over_http(&statements, (kind, is_atomic), key).await;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return AttemptResult::Rejected;
@@ -332,7 +332,7 @@ impl SimClient {
                 }
                 AttemptResult::Rejected
             }
-            Err(error) if is_rejection(&error) => AttemptResult::Rejected,
+            Err(error) if is_definite_rejection(&error) => AttemptResult::Rejected,
             Err(_) => AttemptResult::Unknown,
         }
     }
@@ -361,7 +361,7 @@ impl SimClient {
             (false, _) => ReadLevel::None,
         };
         if self.http_rng.one_in(3) {
-            return self.read_view_over_http(client, level).await;
+            return self.read_rows_and_totals_over_http(client, level).await;
         }
         let min_index = if is_linearizable { 0 } else { self.seen_index };
         let begin: LogicalTime = self.world.trace.next_logical_time();
@@ -441,7 +441,7 @@ impl SimClient {
 
     /// Grows the database, so that snapshot transfers and backups take a while.
     async fn grow_database(&mut self) {
-        let statements = workload::bulk_statements(self.rng.between(1_000, 60_000), self.rng.one_in(2));
+        let statements = workload::random_blob_statements(self.rng.between(1_000, 60_000), self.rng.one_in(2));
         self.write_unrecorded(statements).await;
     }
 
@@ -484,7 +484,7 @@ fn is_any_database_corrupt(world: &World) -> bool {
 }
 
 /// Returns whether `error` guarantees that the write was not appended to the Raft log, and therefore had no effect.
-pub fn is_rejection(error: &Error) -> bool {
+pub fn is_definite_rejection(error: &Error) -> bool {
     error.is_discarded_write()
         || matches!(
             error,

@@ -218,7 +218,7 @@ impl Mirror {
             match item {
                 ChangeItem::Gap { .. } => return Err(CatchUpError::MustRestart),
                 ChangeItem::Group(group) if group.is_reset => return Err(CatchUpError::MustRestart),
-                ChangeItem::Group(group) => self.apply_group(&group).map_err(CatchUpError::InvalidFeed)?,
+                ChangeItem::Group(group) => self.apply_change_group(&group).map_err(CatchUpError::InvalidFeed)?,
             }
         }
         if reader.position() != through {
@@ -231,7 +231,7 @@ impl Mirror {
         Ok(())
     }
 
-    fn apply_group(&mut self, group: &ChangeGroup) -> Result<(), String> {
+    fn apply_change_group(&mut self, group: &ChangeGroup) -> Result<(), String> {
         let index = group.index;
         if index <= self.index {
             return Err(format!("entry {index} arrived after entry {}", self.index));

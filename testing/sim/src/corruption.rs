@@ -74,12 +74,12 @@ impl Corruption {
             self.through_index = status.applied.0;
         }
         self.generation != active_generation(status)
-            || healthy.is_some_and(|healthy| self.matches_healthy(status, healthy))
+            || healthy.is_some_and(|healthy| self.matches_healthy_node(status, healthy))
     }
 
     /// Returns whether `status` and `healthy` report the same hashes at the same log indexes, the hashes were taken
     /// after `through_index`, and the integrity check has passed.
-    fn matches_healthy(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
+    fn matches_healthy_node(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
         let (mine, theirs) = (&status.health, &healthy.health);
         let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);
         let is_intact = mine.integrity_check.is_some_and(|check| check.hash == INTACT);

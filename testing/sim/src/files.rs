@@ -217,7 +217,7 @@ impl ProcessFiles {
     }
 
     /// Crashes the process on its next page read, regardless of which entry it is applying.
-    pub fn crash_on_read(&self) {
+    pub fn schedule_crash_on_read(&self) {
         self.crashes_on_read.store(true, Relaxed);
     }
 
@@ -229,7 +229,7 @@ impl ProcessFiles {
     }
 
     /// Ends the disk-full fault.
-    pub fn free_disk(&self) {
+    pub fn free_disk_space(&self) {
         if self.is_full() {
             self.space_epoch.fetch_add(1, Relaxed);
         }
@@ -251,7 +251,7 @@ impl ProcessFiles {
     }
 
     /// Schedules a crash during the next checkpoint, after `operations` disk operations have completed.
-    pub fn crash_in_checkpoint(&self, operations: u64, crash: CrashKind) {
+    pub fn schedule_crash_in_checkpoint(&self, operations: u64, crash: CrashKind) {
         *self.checkpoint_crash.lock() = Some((operations, crash));
     }
 
@@ -340,7 +340,7 @@ impl FileFaults for ProcessFiles {
             self.trace.hash_event("no room", &[offset], &[]);
             return FaultAction::Full;
         }
-        if path_ends_with(path, b"-wal") && self.poison.record_if_triggered(data) {
+        if path_ends_with(path, b"-wal") && self.poison.record_crash_if_triggered(data) {
             self.process.crash_now(CrashKind::Kill);
         }
         self.trace.hash_event("data", &[offset], &xxh3_64(data).to_le_bytes());

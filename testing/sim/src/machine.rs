@@ -253,7 +253,7 @@ impl Machine {
     }
 
     /// Returns whether `message` reports corruption and the simulator did corrupt the log or the WAL.
-    pub fn explains_corruption(&self, message: &str) -> bool {
+    pub fn is_expected_corruption_error(&self, message: &str) -> bool {
         self.is_log_corrupt() && reports_corruption(message)
     }
 
@@ -362,7 +362,7 @@ impl Machine {
     /// Checks whether injected page corruption is still on disk. If so, marks the database as possibly corrupt again
     /// and returns true. Corruption can seem repaired while a newer version of the page is in the WAL, and reappear
     /// when the WAL is reset.
-    pub fn rediscover_corruption(&self) -> bool {
+    pub fn recheck_page_corruption(&self) -> bool {
         let state = &mut self.state.lock();
         let dir = self.dir.join(state.starts.to_string());
         let is_corrupt = self.files.has_corruption(&dir);
@@ -389,7 +389,9 @@ impl Machine {
             let (process, opened) = self.start_process(world, crash).await;
             let node = match opened {
                 Ok(running) => self.run(world, running).await,
-                Err(message) if process.is_alive() && (self.may_be_corrupt() || self.explains_corruption(&message)) => {
+                Err(message)
+                    if process.is_alive() && (self.may_be_corrupt() || self.is_expected_corruption_error(&message)) =>
+                {
                     self.replace_disk(world, &process, &message);
                     None
                 }
@@ -400,7 +402,7 @@ impl Machine {
                 }
                 Err(_) => None,
             };
-            crash = Some(self.clean_up_crash(world, &process, node).await);
+            crash = Some(self.clean_up_after_crash(world, &process, node).await);
         }
     }
 
@@ -501,7 +503,7 @@ impl Machine {
             ));
         }
         let dir = self.dir.join(starts.to_string());
-        if let Err(message) = self.recover_disk(&mut state, &dir, crash) {
+        if let Err(message) = self.restore_surviving_data(&mut state, &dir, crash) {
             return Err((process, format!("simulator: {message}")));
         }
         let State {
@@ -539,7 +541,7 @@ impl Machine {
     }
 
     /// Fills `dir` and the log's disk with the data that survived the crash, then injects any pending corruption.
-    fn recover_disk(&self, state: &mut State, dir: &Path, crash: Option<CrashKind>) -> std::io::Result<()> {
+    fn restore_surviving_data(&self, state: &mut State, dir: &Path, crash: Option<CrashKind>) -> std::io::Result<()> {
         std::fs::create_dir_all(dir)?;
         let Some(crash) = crash else { return Ok(()) };
         state.boots += u64::from(crash != CrashKind::Kill);
@@ -632,7 +634,7 @@ impl Machine {
             biased;
             _ = process.crashed() => {}
             reason = node.wait_stopped() => if process.is_alive() {
-                if self.explains_corruption(&reason) {
+                if self.is_expected_corruption_error(&reason) {
                     self.replace_disk(world, &process, &reason);
                 } else if process.may_stop() {
                     world.trace.record_line(&self.name, format_args!("stopped by itself: {reason}"));
@@ -648,7 +650,12 @@ impl Machine {
 
     /// Disconnects and shuts down a crashed process, then sleeps until the machine is due to restart. Returns the kind
     /// of crash.
-    async fn clean_up_crash(&self, world: &Arc<World>, process: &Arc<SimProcess>, node: Option<Node>) -> CrashKind {
+    async fn clean_up_after_crash(
+        &self,
+        world: &Arc<World>,
+        process: &Arc<SimProcess>,
+        node: Option<Node>,
+    ) -> CrashKind {
         let crash = process.crashed().await;
         self.state.lock().io_crashes += u64::from(process.crashed_during_io());
         world.network.disconnect(self.id, crash);

@@ -55,7 +55,10 @@ impl Maintenance {
         if self.has_booted.load(Ordering::Relaxed) && reason.contains(BOOT_FILE_HINT) {
             return Some("boot entries reached by joining nodes");
         }
-        if machines.iter().any(|machine| machine.explains_corruption(reason)) {
+        if machines
+            .iter()
+            .any(|machine| machine.is_expected_corruption_error(reason))
+        {
             return Some("databases lost with their WAL");
         }
         if reason.contains("cannot apply entry") {

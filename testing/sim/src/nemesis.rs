@@ -90,7 +90,7 @@ impl Nemesis {
             SimFault::Snapshot => self.trigger_snapshot(machine).await,
             SimFault::LeadershipTransfer => self.transfer_leadership().await,
             SimFault::Replacement => self.replace_nodes(&[machine]).await,
-            SimFault::ShrinkToLeader => self.shrink_to_leader().await,
+            SimFault::ShrinkToLeader => self.shrink_cluster_to_leader().await,
             SimFault::DisruptedElection => self.disrupt_election().await,
             SimFault::DiskLoss => self.wipe_disk(machine).await,
             SimFault::WalLoss => self.truncate_wal(machine).await,
@@ -103,8 +103,8 @@ impl Nemesis {
             SimFault::WrongClock => self.skew_leader_clock(),
             SimFault::FullDisk => self.fill_disk(machine),
             SimFault::Recovery => self.force_disaster_recovery(machine).await,
-            SimFault::Poison => self.inject_poison(machine).await,
-            SimFault::StalledLeader => self.stall_leader(),
+            SimFault::Poison => self.inject_poison_or_read_crash(machine).await,
+            SimFault::StalledLeader => self.stall_leader_apply(),
             SimFault::LeaderRemoval => self.remove_leader().await,
         }
     }
@@ -340,7 +340,7 @@ impl Nemesis {
         self.record_fault("lost WAL", machine);
         self.world.machines[machine].schedule_wal_truncation();
         let crash = *self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
-        running.files.crash_in_checkpoint(self.rng.below(30), crash);
+        running.files.schedule_crash_in_checkpoint(self.rng.below(30), crash);
         if tokio::time::timeout(OPERATION_TIMEOUT, running.process.crashed())
             .await
             .is_err()
@@ -425,13 +425,13 @@ impl Nemesis {
         let pause = self.rng.millis(100, 4000);
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
-            running.files.free_disk();
+            running.files.free_disk_space();
         });
     }
 
     /// Keeps the leader from applying the entries that it commits. The other nodes apply those entries and expose them
     /// to reads and change feeds, so the entries must never be rolled back.
-    fn stall_leader(&mut self) {
+    fn stall_leader_apply(&mut self) {
         if let Some((leader, _)) = self.world.leader() {
             self.stall_apply(leader);
         }
@@ -448,7 +448,7 @@ impl Nemesis {
         running.files.fill_disk();
         tokio::spawn(async move {
             tokio::time::sleep(STALL_DURATION).await;
-            running.files.free_disk();
+            running.files.free_disk_space();
         });
     }
 
@@ -560,11 +560,11 @@ impl Nemesis {
     /// * A poisoned request, which crashes each leader that executes it (see [`poison`]).
     /// * A poisoned entry, which commits and then crashes only `machine`.
     /// * A one-time crash on a page read, which the node must not mistake for a poisoned entry.
-    async fn inject_poison(&mut self, machine: MachineId) {
+    async fn inject_poison_or_read_crash(&mut self, machine: MachineId) {
         if self.rng.one_in(3) {
             if let Some(running) = self.world.machines[machine].running() {
                 self.record_fault("crash during a read", machine);
-                running.files.crash_on_read();
+                running.files.schedule_crash_on_read();
             }
         } else if self.can_lose_one_node().await {
             if self.rng.one_in(2) {
@@ -609,7 +609,7 @@ impl Nemesis {
     }
 
     /// Removes all nodes except the leader from the cluster. The simulated operator adds their machines again later.
-    async fn shrink_to_leader(&mut self) {
+    async fn shrink_cluster_to_leader(&mut self) {
         // Keep the leader, because it is the node that performs the removals.
         let Some((leader, _)) = self.world.leader() else { return };
         let others = (0..self.world.machines.len()).filter(|other| *other != leader);

@@ -38,7 +38,7 @@ pub enum AdminOperation {
 }
 
 /// The base weight of each operation. Each run adjusts these weights at random, based on its seed.
-pub const WEIGHTS: &[(u64, AdminOperation)] = &[
+pub const OPERATION_WEIGHTS: &[(u64, AdminOperation)] = &[
     (4, AdminOperation::Backup),
     (3, AdminOperation::LoadText),
     (3, AdminOperation::LoadFile),
@@ -75,7 +75,7 @@ impl Administrator {
                     let Some(_permit) = self.world.client_permit().await else {
                         break;
                     };
-                    load::load_text(&self.world, &mut self.rng).await;
+                    load::load_sql_text(&self.world, &mut self.rng).await;
                 }
                 AdminOperation::LoadFile => load::load_file(&self.world, &mut self.rng).await,
             }

@@ -12,7 +12,7 @@ use store::{BuiltIn, LocalExtension};
 
 use crate::bursts::BurstSchedule;
 use crate::network::MachineId;
-use crate::operations::{AdminOperation, WEIGHTS as WEIGHTS_OF_OPERATIONS};
+use crate::operations::{AdminOperation, OPERATION_WEIGHTS as WEIGHTS_OF_OPERATIONS};
 use crate::rng::SeededRng;
 
 /// A kind of fault, or a cluster operation that the nemesis triggers.
@@ -222,7 +222,7 @@ impl SimPlan {
         // Oracle runs and mutation runs always use three voters and no apply delay. Varying these would change which
         // seeds detect each mutation.
         let (voters, apply_time) = if mutation.is_none() && workload == SimWorkload::Mixed {
-            (pick_voters(seed), pick_apply_time(seed))
+            (pick_voter_count(seed), pick_apply_time(seed))
         } else {
             (VOTERS_MAX, Duration::ZERO)
         };
@@ -330,7 +330,7 @@ fn pick_fault_weights(seed: u64, rng: &mut SeededRng, later_rng: &mut SeededRng)
     let reweight = |(weight, fault): &(u64, SimFault)| {
         let fault_rng = match fault {
             SimFault::ClonedDirectory | SimFault::FullDisk | SimFault::WrongClock => &mut latest_rng,
-            fault if was_added_later(*fault) => &mut *later_rng,
+            fault if uses_later_rng(*fault) => &mut *later_rng,
             _ => &mut *rng,
         };
         (weight * fault_rng.weighted(&[(3, 0), (4, 1), (2, 4)]), *fault)
@@ -356,7 +356,7 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
 }
 
 /// Picks the number of voters.
-fn pick_voters(seed: u64) -> usize {
+fn pick_voter_count(seed: u64) -> usize {
     SeededRng::new(seed, "voters").weighted(&[(6, VOTERS_MAX), (1, 2), (3, 1)])
 }
 
@@ -399,7 +399,7 @@ fn corrupts_database(fault: SimFault) -> bool {
 
 /// Returns whether a fault's weight comes from `later_rng` in [`pick_fault_weights`]. These faults were added after
 /// seeds were already in use, and the separate RNG keeps the weights of the older faults unchanged.
-fn was_added_later(fault: SimFault) -> bool {
+fn uses_later_rng(fault: SimFault) -> bool {
     corrupts_database(fault)
         || matches!(
             fault,

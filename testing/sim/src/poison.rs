@@ -35,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long to wait for a node to block a poisoned entry, i.e. to stop retrying it. The node's process crashes up to
 /// three times before that.
-const BLOCKED_TIMEOUT: Duration = Duration::from_secs(15);
+const BLOCKED_ENTRY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for a write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -71,7 +71,7 @@ pub struct PoisonTrigger {
 impl PoisonTrigger {
     /// Returns whether writing `data` to the WAL must crash the process. If so, also records the crash in the crash
     /// guard, as a fatal signal would.
-    pub fn record_if_triggered(&self, data: &[u8]) -> bool {
+    pub fn record_crash_if_triggered(&self, data: &[u8]) -> bool {
         let is_triggered = self.poison.is_triggered_by(self.machine, data);
         if is_triggered {
             self.crash_guard.record_crash();
@@ -140,7 +140,7 @@ pub async fn inject_poisoned_entry(world: Arc<World>, victim: MachineId) {
             sleep(POLL_INTERVAL).await;
         }
     };
-    if timeout(BLOCKED_TIMEOUT, blocked).await.is_ok() {
+    if timeout(BLOCKED_ENTRY_TIMEOUT, blocked).await.is_ok() {
         world.counts.add("poisoned entries blocked");
     }
     world.poison.disarm();

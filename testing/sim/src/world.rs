@@ -521,7 +521,7 @@ impl World {
         }
         if self.plan.workload == SimWorkload::Oracle {
             match oracle::client::read_database_contents(&running) {
-                Ok(Some(sample)) => self.oracle.record_sample(sample),
+                Ok(Some(sample)) => self.oracle.record_hash_sample(sample),
                 Ok(None) => self.fail(format!("{} has not applied any entry", machine.name)),
                 Err(error) => self.fail(format!("could not sample the content of {}: {error}", machine.name)),
             }
@@ -575,10 +575,10 @@ impl World {
             }
         }
         let (frames, breaks) = self.network.counts();
-        self.counts.add_many("frames", frames);
-        self.counts.add_many("broken streams", breaks);
+        self.counts.add_amount("frames", frames);
+        self.counts.add_amount("broken streams", breaks);
         self.counts
-            .add_many("megabytes written", self.write_budget.written() >> 20);
+            .add_amount("megabytes written", self.write_budget.written() >> 20);
     }
 }
 
@@ -653,7 +653,7 @@ async fn run_auditor(world: Arc<World>) {
             {
                 world.counts.add("content hashes");
                 let node = running.process.name.clone();
-                world.history.record_sample(HashSample {
+                world.history.record_hash_sample(HashSample {
                     node,
                     index: hash.index,
                     hash: hash.hash,

@@ -59,7 +59,7 @@ fn detects_a_sqlite_commit_before_quorum() {
 }
 
 #[test]
-fn detects_an_open_transaction_that_outlives_its_entries() {
+fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
     assert_detected(
         "keep-open-transaction",
         "1..30",

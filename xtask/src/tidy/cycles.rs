@@ -35,7 +35,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     {
         let mut acyclic = Vec::new();
         for import in &imports {
-            match find_chain(&acyclic, &import.to, &import.from) {
+            match find_import_chain(&acyclic, &import.to, &import.from) {
                 Some(chain) => findings.push(describe_cycle(import, &chain)),
                 None => acyclic.push(import),
             }
@@ -129,7 +129,11 @@ fn list_paths(code: &str) -> Vec<(usize, ModulePath<'_>)> {
 }
 
 /// Returns the shortest chain of `imports` that leads from the module `start` to the module `end`.
-fn find_chain<'i, 't>(imports: &[&'i Import<'t>], start: &[&'t str], end: &[&'t str]) -> Option<Vec<&'i Import<'t>>> {
+fn find_import_chain<'i, 't>(
+    imports: &[&'i Import<'t>],
+    start: &[&'t str],
+    end: &[&'t str],
+) -> Option<Vec<&'i Import<'t>>> {
     let mut visited = BTreeSet::new();
     let mut queue = VecDeque::from([(start, Vec::new())]);
     while let Some((module, chain)) = queue.pop_front() {

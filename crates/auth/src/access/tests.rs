@@ -233,7 +233,7 @@ async fn everything_is_allowed_without_users_file() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ticket_is_limited_to_its_scope_lifetime_key_and_secret() {
+async fn ticket_is_rejected_if_expired_forged_revoked_or_out_of_scope() {
     let token_hash = users::hash_token("t0ken");
     let text = format!(
         r#"[{{"username":"ada","password":"s3cret","perms":["all"]}},

@@ -21,7 +21,7 @@ use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
-use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_name};
+use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
 use store::node::status::NodeStatus;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -298,7 +298,7 @@ impl Archiver {
         let Some(database) = database? else {
             return Ok(None);
         };
-        let Some(time_us) = self.find_first_write_us().await? else {
+        let Some(time_us) = self.find_first_write_time_us().await? else {
             return Ok(None);
         };
         // Restores select the cluster with the latest base backup before the target. The initial base backup is dated
@@ -337,7 +337,7 @@ impl Archiver {
 
     /// Returns the time of the cluster's first write or load, in microseconds since the Unix epoch. Returns `None` if
     /// there is no such entry, or if the log has a gap before it.
-    async fn find_first_write_us(&self) -> Result<Option<i64>, Error> {
+    async fn find_first_write_time_us(&self) -> Result<Option<i64>, Error> {
         let mut last = 0;
         while let NextSegment::Segment(segment) = self.node.read_segment_after(last, SEGMENT_TARGET_BYTES).await? {
             for entry in &segment.entries {
@@ -402,7 +402,7 @@ impl Archiver {
             (state.contiguous_after, state.last, state.time_us) =
                 (segment.contiguous_after, object.last, object.time_us);
             state.clock_regressions = segment.clock_regressions;
-            if segment.release != release_name() {
+            if segment.release != release_versions() {
                 // Another Quorlite release wrote the segment. Force a base backup, because this release may apply the
                 // archived entries differently.
                 state.bytes_since_base = u64::MAX;
@@ -616,7 +616,9 @@ async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Rete
         let (expired, first) = match is_obsolete {
             true => (backups.bases.as_slice(), None),
             false => {
-                let (expired, needed) = backups.bases.split_at(policy.expired_count(&backups.modified_us));
+                let (expired, needed) = backups
+                    .bases
+                    .split_at(policy.count_expired_backups(&backups.modified_us));
                 (expired, needed.first())
             }
         };
@@ -694,7 +696,7 @@ impl ArchiveRetention {
     /// Returns how many of a cluster's oldest base backups have expired, given their modification times in log order.
     /// The last base backup before the retention window is kept, because restoring the oldest state in the window
     /// starts from that base backup.
-    fn expired_count(&self, modified_us: &[i64]) -> usize {
+    fn count_expired_backups(&self, modified_us: &[i64]) -> usize {
         let by_days = self.retention.days.map(|days| {
             let retention_us = days_to_us(days);
             let ages = self.clock.ages_us(modified_us, retention_us);

@@ -81,16 +81,16 @@ impl Archive {
 
     /// Lists the base backups of all clusters, ordered by cluster and index.
     async fn list_base_backups(&self) -> Result<Vec<BaseBackup>, Error> {
-        self.list_parsed(BASE_BACKUPS_DIR, BaseBackup::parse).await
+        self.list_and_parse_names(BASE_BACKUPS_DIR, BaseBackup::parse).await
     }
 
     /// Lists the periods during which each cluster archived to this location.
     async fn list_cluster_spans(&self) -> Result<Vec<ClusterSpan>, Error> {
-        self.list_parsed(CLUSTERS_DIR, ClusterSpan::parse).await
+        self.list_and_parse_names(CLUSTERS_DIR, ClusterSpan::parse).await
     }
 
     /// Lists a directory and parses the object names, skipping names that `parse` rejects.
-    async fn list_parsed<T>(&self, dir: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
+    async fn list_and_parse_names<T>(&self, dir: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
         let listed = self.list_all(dir).await?;
         Ok(listed.iter().filter_map(|object| parse(&object.name)).collect())
     }

@@ -24,11 +24,11 @@ use tokio::sync::Semaphore;
 use crate::Error;
 use crate::archive::{self, Archive, BaseBackup, ClusterSpan, LogSegment, SCRATCH_PREFIX, format_utc};
 use crate::config::{self, AutoBackup};
-use crate::restore::read_blocking;
+use crate::restore::consume_download;
 use crate::storage::{Destination, run_blocking};
 
 /// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
-const PREFETCH_SEGMENTS: usize = 8;
+const PREFETCHED_SEGMENTS_MAX: usize = 8;
 
 /// The default time span of an entry listing, in microseconds. Unless the user gives a start time, the listing starts
 /// this long before the last entry.
@@ -356,7 +356,7 @@ impl Recovery {
             let mut decompressed = MultiGzDecoder::new(BufReader::new(reader));
             ArchiveReplay::begin(&dir, extensions, Runner::Threads, &mut decompressed)
         };
-        let (replay, _) = read_blocking(download, &format!("read {}", base.name()), begin).await?;
+        let (replay, _) = consume_download(download, &format!("read {}", base.name()), begin).await?;
         Ok(replay?)
     }
 
@@ -386,12 +386,12 @@ impl Recovery {
                 Err(error) => (LogSegment::default(), Err(error)),
             }
         });
-        fetched.buffered(PREFETCH_SEGMENTS)
+        fetched.buffered(PREFETCHED_SEGMENTS_MAX)
     }
 }
 
 /// Estimated peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.
-const DISK_SPACE_PER_DATABASE_BYTE: u64 = 3;
+const RECOVERY_DISK_SPACE_FACTOR: u64 = 3;
 
 /// Maximum number of characters of an entry's statements in a listing.
 const LISTED_TEXT_CHARACTERS_MAX: usize = 1000;
@@ -425,7 +425,7 @@ impl PastStateBuilder {
     async fn build(&self, until: RecoveryTarget) -> Result<RecoveredDatabase, Error> {
         let _permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
         let (needed, available) = (
-            DISK_SPACE_PER_DATABASE_BYTE * self.database_bytes(),
+            RECOVERY_DISK_SPACE_FACTOR * self.database_bytes(),
             self.node.disk_headroom_bytes(),
         );
         if needed > available {

@@ -115,7 +115,7 @@ async fn endless_header_is_rejected() {
 }
 
 #[tokio::test]
-async fn age_files_require_a_key_and_unencrypted_files_require_no_key() {
+async fn encrypted_files_require_a_key_and_unencrypted_files_are_rejected_with_one() {
     let rage_file = STANDARD.decode(RAGE_ENCRYPTED_FILE_BASE64).unwrap();
     let opened = decrypt_all(&[parse_test_key()], &rage_file, 10).await;
     assert_eq!(opened.unwrap(), b"written by another implementation");

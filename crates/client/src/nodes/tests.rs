@@ -3,7 +3,7 @@
 use super::*;
 use crate::settings::{ClientTlsOptions, Endpoints};
 
-fn make_list(names: &[&str]) -> NodeList {
+fn make_node_list(names: &[&str]) -> NodeList {
     NodeList::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(), 0)
 }
 
@@ -30,8 +30,8 @@ fn set_voters(pool: &NodePool, voters: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn failover_selects_the_next_ready_node_and_stays_there() {
-    let mut nodes = make_list(&["a", "b", "c"]);
+fn failover_selects_next_ready_node_and_does_not_switch_back() {
+    let mut nodes = make_node_list(&["a", "b", "c"]);
     nodes.record_health("b", Health::Unready);
     nodes.record_health("a", Health::Unready);
     nodes.fail_over_from("a");
@@ -49,7 +49,7 @@ fn failover_selects_the_next_ready_node_and_stays_there() {
 
 #[test]
 fn responsive_nodes_are_tried_round_robin_if_none_is_ready() {
-    let mut nodes = make_list(&["a", "b", "c", "d"]);
+    let mut nodes = make_node_list(&["a", "b", "c", "d"]);
     for host in ["a", "b", "d"] {
         nodes.record_health(host, Health::Unready);
     }

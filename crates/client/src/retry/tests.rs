@@ -15,7 +15,7 @@ fn each_policy_stops_at_the_first_unsafe_retry() {
         let mut retry = Retry::new(policy, Duration::MAX);
         let delays = failures.iter().map_while(|failure| retry.next_delay(*failure));
         assert_eq!(delays.count(), retries, "{policy:?}");
-        assert_eq!(retry.must_only_resolve(), policy != RetryPolicy::IfNoEffect);
+        assert_eq!(retry.must_only_look_up_outcome(), policy != RetryPolicy::IfNoEffect);
         assert_eq!(retry.may_have_taken_effect(), policy != RetryPolicy::Always);
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn parses_rqlite_host() {
+fn parses_host_with_optional_scheme_and_port() {
     for (text, scheme, host) in [
         ("//db.lan:4011", Scheme::Http, "db.lan:4011"),
         ("https://db.lan", Scheme::Https, "db.lan:4001"),
@@ -35,7 +35,7 @@ fn hosts_in_a_list_share_one_scheme() {
 }
 
 #[test]
-fn alternatives_are_appended_without_duplicates() {
+fn failover_hosts_are_appended_without_duplicates() {
     let mut endpoints = Endpoints::new(Scheme::Http, "::1", 4001);
     endpoints.add_hosts("b:1, c,,[::1]:4001,b:1", 4001);
     assert_eq!(endpoints.hosts, ["[::1]:4001", "b:1", "c:4001"]);

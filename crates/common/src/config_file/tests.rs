@@ -1,6 +1,6 @@
 //! Tests variable expansion.
 
-use super::expand_with;
+use super::expand_variables_with;
 
 #[test]
 fn variables_are_expanded_and_other_dollar_signs_are_kept() {
@@ -14,11 +14,15 @@ fn variables_are_expanded_and_other_dollar_signs_are_kept() {
         ("$$NAME $$$NAME", "$NAME $<NAME>"),
         ("", ""),
     ] {
-        assert_eq!(expand_with(text, |name| format!("<{name}>")), expected, "{text}");
+        assert_eq!(
+            expand_variables_with(text, |name| format!("<{name}>")),
+            expected,
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn trailing_line_break_is_trimmed() {
-    assert_eq!(expand_with(r#""$KEY""#, |_| "a b\r\n".to_owned()), r#""a b""#);
+    assert_eq!(expand_variables_with(r#""$KEY""#, |_| "a b\r\n".to_owned()), r#""a b""#);
 }

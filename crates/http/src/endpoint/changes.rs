@@ -43,10 +43,10 @@ pub const ROUTES: &[ApiRoute] = &[
 const TICKET_TTL_DEFAULT: Duration = Duration::from_secs(15 * 60);
 const TICKET_TTL_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// The URL parameters that a ticket is bound to, so that its holder cannot change them. `QUERY_SCOPE` applies to a live
-/// query, and `FEED_SCOPE` to the change feed.
-const QUERY_SCOPE: &[&str] = &["q"];
-const FEED_SCOPE: &[&str] = &["tables", "values"];
+/// The URL parameters that a ticket is bound to, so that its holder cannot change them. `QUERY_TICKET_PARAMS` applies to a live
+/// query, and `FEED_TICKET_PARAMS` to the change feed.
+const QUERY_TICKET_PARAMS: &[&str] = &["q"];
+const FEED_TICKET_PARAMS: &[&str] = &["tables", "values"];
 
 /// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
@@ -140,9 +140,9 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
     let scope = ticket_scope(
         request,
         if request.params.has_flag("q") {
-            QUERY_SCOPE
+            QUERY_TICKET_PARAMS
         } else {
-            FEED_SCOPE
+            FEED_TICKET_PARAMS
         },
     );
     match request
@@ -167,8 +167,8 @@ pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
         .filter(|_| request.method == Method::GET)?
         .into_owned();
     let scope = match request.uri.path() {
-        "/db/changes" => ticket_scope(request, FEED_SCOPE),
-        "/db/subscribe" => ticket_scope(request, QUERY_SCOPE),
+        "/db/changes" => ticket_scope(request, FEED_TICKET_PARAMS),
+        "/db/subscribe" => ticket_scope(request, QUERY_TICKET_PARAMS),
         _ => return None,
     };
     Some(Ticket { text, scope })

@@ -126,14 +126,14 @@ async fn serve_asset(request: &mut ApiRequest) -> ApiResponse {
         .map(|(name, value)| (name, HeaderValue::from_static(value)))
         .collect();
     headers.insert(header::ETAG, compressed.etag.clone());
-    let response = if header_contains(request, header::IF_NONE_MATCH, |known| {
+    let response = if any_header_item_matches(request, header::IF_NONE_MATCH, |known| {
         known.as_bytes() == compressed.etag.as_bytes()
     }) {
         ApiResponse::empty(StatusCode::NOT_MODIFIED)
     } else {
         let mut response = ApiResponse::empty(StatusCode::OK);
         response.content_type = file.content_type;
-        response.payload = if header_contains(request, header::ACCEPT_ENCODING, accepts_gzip) {
+        response.payload = if any_header_item_matches(request, header::ACCEPT_ENCODING, accepts_gzip) {
             headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
             compressed.gzip.clone().into()
         } else {
@@ -145,7 +145,7 @@ async fn serve_asset(request: &mut ApiRequest) -> ApiResponse {
 }
 
 /// Checks whether any item of a comma-separated header satisfies `predicate`.
-fn header_contains(request: &ApiRequest, name: HeaderName, predicate: impl Fn(&str) -> bool) -> bool {
+fn any_header_item_matches(request: &ApiRequest, name: HeaderName, predicate: impl Fn(&str) -> bool) -> bool {
     let list = request.header(name).unwrap_or_default();
     list.split(',').any(|listed| predicate(listed.trim()))
 }

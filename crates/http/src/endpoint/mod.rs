@@ -48,7 +48,7 @@ pub struct ApiRoute {
     pub(crate) path_match: PathMatch,
     pub(crate) methods: &'static [Method],
     pub(crate) permission: Permission,
-    empty_content_type: EmptyContentType,
+    empty_content_type: EmptyBodyContentType,
     pub(crate) handler: RouteHandler,
 }
 
@@ -63,7 +63,7 @@ pub enum PathMatch {
 
 /// The `Content-Type` that a route sets on a response without a body, such as a 401 response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum EmptyContentType {
+enum EmptyBodyContentType {
     Json,
     Nothing,
 }
@@ -81,7 +81,7 @@ pub const fn json_route(
         path_match,
         methods,
         permission,
-        empty_content_type: EmptyContentType::Json,
+        empty_content_type: EmptyBodyContentType::Json,
         handler,
     }
 }
@@ -95,7 +95,7 @@ pub const fn plain_route(
     handler: RouteHandler,
 ) -> ApiRoute {
     ApiRoute {
-        empty_content_type: EmptyContentType::Nothing,
+        empty_content_type: EmptyBodyContentType::Nothing,
         ..json_route(path, path_match, methods, permission, handler)
     }
 }
@@ -119,8 +119,8 @@ impl ApiRoute {
     pub(crate) fn empty_response(&self, status: StatusCode) -> ApiResponse {
         let response = ApiResponse::empty(status);
         match self.empty_content_type {
-            EmptyContentType::Json => response.with_json_content_type(),
-            EmptyContentType::Nothing => response,
+            EmptyBodyContentType::Json => response.with_json_content_type(),
+            EmptyBodyContentType::Nothing => response,
         }
     }
 }

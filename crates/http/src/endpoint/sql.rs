@@ -228,7 +228,7 @@ pub fn make_write_response(
     warnings: Vec<Option<String>>,
 ) -> ApiResponse {
     if let Some(failure) = &reply.error {
-        return response::for_rejected_write(style, failure);
+        return response::rejected_write_response(style, failure);
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
     if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {

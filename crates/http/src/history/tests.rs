@@ -9,7 +9,7 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
     let created = server.post("/db/execute", "[\"CREATE TABLE t(a)\"]").await;
     assert_eq!(created.status, 200);
     for _ in 0..SAMPLES_MAX + 2 {
-        server.api.history.record_sample(&server.api.service);
+        server.api.history.record_hash_sample(&server.api.service);
     }
     let response = server.get("/quorlite/history").await;
     let history: serde_json::Value = serde_json::from_str(&response.body).unwrap();
@@ -26,7 +26,7 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
 #[tokio::test]
 async fn history_is_empty_until_the_store_is_open() {
     let server = TestServer::with_unopened_store();
-    server.api.history.record_sample(&server.api.service);
+    server.api.history.record_hash_sample(&server.api.service);
     let response = server.get("/quorlite/history").await;
     assert!(response.body.contains("\"samples\":[]"), "{}", response.body);
 }

@@ -76,7 +76,7 @@ impl PartCounter {
 
     /// Writes the `part` field with the next part number, and also `"last":true` if `is_last` is true. Writes nothing
     /// if this is the log entry's only message.
-    fn write_next(&mut self, json: &mut JsonWriter, is_last: bool) {
+    fn write_next_part_number(&mut self, json: &mut JsonWriter, is_last: bool) {
         if is_last && self.count == 0 {
             return;
         }
@@ -110,7 +110,7 @@ impl ChangeView {
         }
         json.begin_object();
         self.write_rows(json, group, &rows);
-        parts.write_next(json, !group.has_more);
+        parts.write_next_part_number(json, !group.has_more);
         json.end_object();
         true
     }
@@ -263,7 +263,7 @@ impl FeedEncoder {
             let mut json = JsonWriter::new(Pretty::No);
             json.begin_object();
             json.try_write(|json| self.write_content(json, group, &content))?;
-            parts.write_next(&mut json, is_last);
+            parts.write_next_part_number(&mut json, is_last);
             json.end_object();
             messages.push(FeedMessage {
                 json: json.out.take(),

@@ -219,11 +219,11 @@ impl ResultsWriter {
     fn write_outcome(&mut self, result: &StatementResult) -> ControlFlow<()> {
         let elapsed = Duration::from_nanos(result.elapsed_ns);
         match &result.kind {
-            Some(OutcomeKind::Changes(changes)) => self.write_changes(*changes, elapsed),
+            Some(OutcomeKind::Changes(changes)) => self.write_change_counters(*changes, elapsed),
             Some(OutcomeKind::Rows(rows)) => self.write_rows(rows, elapsed),
             Some(OutcomeKind::Error(error)) => self.end(ResultEnd::Failed(error.clone()), Duration::ZERO),
             // The result is of a kind that only a newer Quorlite version knows. Report it as an empty result.
-            None => self.write_changes(WriteCounters::default(), elapsed),
+            None => self.write_change_counters(WriteCounters::default(), elapsed),
         }
     }
 
@@ -233,7 +233,7 @@ impl ResultsWriter {
         }
     }
 
-    fn write_changes(&mut self, counters: WriteCounters, elapsed: Duration) -> ControlFlow<()> {
+    fn write_change_counters(&mut self, counters: WriteCounters, elapsed: Duration) -> ControlFlow<()> {
         self.json.begin_object();
         for (key, value) in [
             ("last_insert_id", counters.last_insert_id),

@@ -213,7 +213,7 @@ impl JsonWriter {
     fn end_container(&mut self, bracket: u8) {
         self.depth -= 1;
         if !self.is_first {
-            self.break_line();
+            self.write_line_break();
         }
         self.out.push(bracket);
         self.is_first = false;
@@ -233,14 +233,14 @@ impl JsonWriter {
             self.out.push(b',');
         }
         if self.depth > 0 {
-            self.break_line();
+            self.write_line_break();
         }
     }
 
-    fn break_line(&mut self) {
+    fn write_line_break(&mut self) {
         if self.pretty {
             self.out.push(b'\n');
-            self.out.extend_with(4 * self.depth, b' ');
+            self.out.extend_repeated(4 * self.depth, b' ');
         }
     }
 }
@@ -293,7 +293,7 @@ pub(super) fn push_unquoted_base64(out: &mut OutputBuffer, engine: &impl Engine,
     let begin = out.len();
     // The slice is large enough for padded base64. Encoding therefore fails only if the buffer ran out of memory after
     // `OutputBuffer::begin_attempt`, in which case the output is discarded anyway.
-    let written = engine.encode_slice(bytes, out.extend_with(bytes.len().div_ceil(3) * 4, 0));
+    let written = engine.encode_slice(bytes, out.extend_repeated(bytes.len().div_ceil(3) * 4, 0));
     out.truncate(begin + written.unwrap_or(0));
 }
 
@@ -426,7 +426,7 @@ fn push_fixed_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     match usize::try_from(point) {
         Ok(point) if point >= digits.len() => {
             out.extend_from_slice(digits);
-            out.extend_with(point - digits.len(), b'0');
+            out.extend_repeated(point - digits.len(), b'0');
         }
         Ok(point) if point > 0 => {
             out.extend_from_slice(&digits[..point]);
@@ -435,7 +435,7 @@ fn push_fixed_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
         }
         Ok(_) | Err(_) => {
             out.extend_from_slice(b"0.");
-            out.extend_with(point.unsigned_abs() as usize, b'0');
+            out.extend_repeated(point.unsigned_abs() as usize, b'0');
             out.extend_from_slice(digits);
         }
     }

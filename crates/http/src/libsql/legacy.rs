@@ -25,7 +25,8 @@ use crate::libsql::message::{
 use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::{HranaStream, StreamState};
 use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, error_response, ok_response, protocol_error_response, read_keyed_body, stopped_response,
+    JSON_CONTENT_TYPE, error_response, incomplete_request_response, ok_response, protocol_error_response,
+    read_keyed_body,
 };
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -70,7 +71,7 @@ pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
     let results = stream.execute_atomically(statements).await;
     stream.close().await;
     if let Err(error) = stream.finish().await {
-        return stopped_response(error);
+        return incomplete_request_response(error);
     }
     let results = match results {
         Ok(results) => results,
@@ -96,7 +97,7 @@ pub async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
     let result = stream.execute(statement).await;
     stream.close().await;
     if let Err(error) = stream.finish().await {
-        return stopped_response(error);
+        return incomplete_request_response(error);
     }
     match result {
         Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", &result[..], b"}"].concat()),
@@ -120,7 +121,7 @@ pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
     stream.run_batch(steps, &mut results).await;
     stream.close().await;
     if let Err(error) = stream.finish().await {
-        return stopped_response(error);
+        return incomplete_request_response(error);
     }
     let mut out = OutputBuffer::from(&b"{\"result\":"[..]);
     write_batch_result(&results, &mut out);

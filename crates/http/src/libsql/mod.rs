@@ -35,7 +35,7 @@ use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, Pipeline
 use crate::libsql::results::{ResultFormat, ResultWriter};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, ok_response, protocol_error_response, read_keyed_body, stopped_response,
+    JSON_CONTENT_TYPE, incomplete_request_response, ok_response, protocol_error_response, read_keyed_body,
 };
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -105,7 +105,7 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         out.push(b'}');
     }
     if let Err(error) = stream.finish().await {
-        return stopped_response(error);
+        return incomplete_request_response(error);
     }
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
     out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
@@ -137,7 +137,7 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
     let mut results = ResultWriter::new(ResultFormat::Cursor);
     stream.run_batch(steps, &mut results).await;
     if let Err(error) = stream.finish().await {
-        return stopped_response(error);
+        return incomplete_request_response(error);
     }
     let mut lines = cursor_first_line(&stream);
     lines.extend_from_slice(&results.json);
@@ -182,7 +182,7 @@ async fn stream_cursor_response(
     let first = tokio::select! {
         biased;
         (finished, body) = &mut work => {
-            return finished.map_or_else(stopped_response, |()| ok_response(CURSOR_CONTENT_TYPE, body));
+            return finished.map_or_else(incomplete_request_response, |()| ok_response(CURSOR_CONTENT_TYPE, body));
         }
         first = chunks.recv() => first,
     };

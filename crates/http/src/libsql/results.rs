@@ -33,7 +33,7 @@ const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
 const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OFFSET to read fewer rows per request";
 
 /// Error messages are truncated to this many characters when memory is low.
-const SHORT_ERROR_CHARS: usize = 100;
+const TRUNCATED_ERROR_CHARS_MAX: usize = 100;
 
 /// One chunk of a streaming response.
 pub type CursorChunk = Result<Bytes, TruncatedBody>;
@@ -284,7 +284,7 @@ impl ResultWriter {
     /// progress.
     pub fn record_error(&mut self, mut error: HranaError) {
         if self.errors_memory.try_grow(error.message.len()).is_err() {
-            error.message = error.message.chars().take(SHORT_ERROR_CHARS).collect();
+            error.message = error.message.chars().take(TRUNCATED_ERROR_CHARS_MAX).collect();
         }
         match (self.format, self.current_start.take()) {
             (ResultFormat::Pipeline, Some(start)) => {
@@ -343,7 +343,7 @@ impl ResultWriter {
 
     /// If `reserved` is an error, meaning that the output exceeded the memory budget or the size limit, records it as
     /// the current statement's error and stops the read.
-    fn stop_if_out_of_memory(&mut self, reserved: Result<(), String>) -> ControlFlow<()> {
+    fn stop_if_too_large(&mut self, reserved: Result<(), String>) -> ControlFlow<()> {
         let Err(message) = reserved else {
             return ControlFlow::Continue(());
         };
@@ -394,12 +394,12 @@ impl ResultWriter {
 impl RowSink for ResultWriter {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         let reserved = self.try_begin_result(columns);
-        self.stop_if_out_of_memory(reserved)
+        self.stop_if_too_large(reserved)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         let reserved = self.try_push_row(cells);
-        self.stop_if_out_of_memory(reserved)
+        self.stop_if_too_large(reserved)
     }
 
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {

@@ -105,7 +105,10 @@ fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter
         return Ok(positional.into_iter().map(Parameter::positional).collect());
     }
     let exact: HashMap<&str, _> = named.iter().map(|(name, value)| (name.as_str(), value)).collect();
-    let bare: HashMap<&str, _> = named.iter().map(|(name, value)| (bare_name(name), value)).collect();
+    let bare: HashMap<&str, _> = named
+        .iter()
+        .map(|(name, value)| (strip_name_prefix(name), value))
+        .collect();
     let find_value = |(position, name): (usize, &&str)| {
         if name.is_empty() {
             let number = position + 1;
@@ -113,7 +116,7 @@ fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter
                 "parameter {number} has no name, so named arguments cannot be used; send positional arguments"
             )));
         }
-        match exact.get(name).or_else(|| bare.get(bare_name(name))) {
+        match exact.get(name).or_else(|| bare.get(strip_name_prefix(name))) {
             Some(value) => Ok(Parameter::positional((*value).clone())),
             None => Err(invalid(format!(
                 "parameter {name} has no value: send null to bind NULL"
@@ -123,6 +126,6 @@ fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter
     names.iter().enumerate().map(find_value).collect()
 }
 
-fn bare_name(name: &str) -> &str {
+fn strip_name_prefix(name: &str) -> &str {
     name.strip_prefix([':', '@', '$', '?']).unwrap_or(name)
 }

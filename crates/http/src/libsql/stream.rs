@@ -133,7 +133,8 @@ impl<'r> HranaStream<'r> {
     /// can be computed before the steps run.
     pub fn is_unchanged_by(&self, steps: &[BatchStep]) -> bool {
         let is_query = |step: &BatchStep| sql::classify(step.statement.text.inline_text()) == StatementKind::Query;
-        self.session.state.is_unchanged_by_queries() && run_cpu_bound(batch_cost(steps), || steps.iter().all(is_query))
+        self.session.state.is_unchanged_by_queries()
+            && run_cpu_bound(batch_cost_bytes(steps), || steps.iter().all(is_query))
     }
 
     /// Replaces the IDs of stored SQL in `sources` with the SQL; see [`StoredSql::expand`].
@@ -168,7 +169,7 @@ impl<'r> HranaStream<'r> {
         // Many requests complete without waiting for anything, so let other tasks run now and then.
         coop::consume_budget().await;
         if self.rejection.is_none() {
-            self.rejection = match out.check_room() {
+            self.rejection = match out.check_can_grow() {
                 Ok(()) => self.expand_stored_sql(request.sql_sources()).err(),
                 Err(denial) => Some(HranaError::new("RESPONSE_TOO_LARGE", denial.to_string())),
             };
@@ -248,10 +249,10 @@ impl<'r> HranaStream<'r> {
 
     /// Runs one statement and returns its result as JSON.
     pub async fn execute(&mut self, statement: message::HranaStatement) -> Result<OutputBuffer, HranaError> {
-        self.run_one(validate_statement(statement)?).await
+        self.run_statement(validate_statement(statement)?).await
     }
 
-    async fn run_one(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
+    async fn run_statement(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
         self.run_group(vec![statement], &mut results).await;
         results.into_json()
@@ -279,7 +280,7 @@ impl<'r> HranaStream<'r> {
         }
         // Savepoints need an interactive transaction. A client that sends its own BEGIN must also send the COMMIT.
         if !has_begin {
-            self.run_one(ClassifiedStatement::new("BEGIN")).await?;
+            self.run_statement(ClassifiedStatement::new("BEGIN")).await?;
         }
         let count = group.len();
         for (index, statement) in group.into_iter().enumerate() {
@@ -290,7 +291,7 @@ impl<'r> HranaStream<'r> {
             }
         }
         if !has_begin && !self.is_autocommit() {
-            self.run_one(ClassifiedStatement::new("COMMIT")).await?;
+            self.run_statement(ClassifiedStatement::new("COMMIT")).await?;
         }
         if !self.is_autocommit() {
             let message =
@@ -302,7 +303,7 @@ impl<'r> HranaStream<'r> {
 
     /// Runs the steps of a batch in order, skipping any step whose condition is false.
     pub async fn run_batch(&mut self, steps: Vec<BatchStep>, results: &mut ResultWriter) {
-        let cost = batch_cost(&steps);
+        let cost = batch_cost_bytes(&steps);
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
         let last_conditional_write = steps.iter().rposition(|step| step.0.is_some() && is_write_step(step));
@@ -446,7 +447,7 @@ fn validate_statement(statement: message::HranaStatement) -> Result<ClassifiedSt
 
 /// Estimates the cost of tokenizing `steps`, as a size in bytes to pass to [`run_cpu_bound`]. Each step counts as its
 /// SQL length plus a fixed amount, because even short SQL can be expensive: `?32766` declares 32,766 parameters.
-fn batch_cost(steps: &[BatchStep]) -> u64 {
+fn batch_cost_bytes(steps: &[BatchStep]) -> u64 {
     let step_cost = |step: &BatchStep| 128 + step.statement.text.inline_text().len() as u64;
     steps.iter().map(step_cost).sum()
 }

@@ -770,7 +770,7 @@ async fn read_only_batch_cannot_write() {
 }
 
 #[tokio::test]
-async fn statements_that_insert_no_rowid_keep_the_last_rowid_of_their_stream() {
+async fn last_insert_rowid_is_unchanged_by_statements_that_insert_no_rowid() {
     let server = TestServer::start_leader().await;
     let schema = [
         "CREATE TABLE post(id INTEGER PRIMARY KEY)",
@@ -911,7 +911,7 @@ async fn arguments_must_match_the_parameters() {
 }
 
 #[tokio::test]
-async fn preflight_allows_the_headers_for_keys_transactions_and_sessions() {
+async fn cors_preflight_allows_idempotency_transaction_and_session_headers() {
     let origin = "https://app.example";
     let server = TestServer::start_leader_with(|api, _| api.allow_origin = Some(origin.to_owned())).await;
     let headers = [

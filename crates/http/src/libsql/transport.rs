@@ -48,7 +48,7 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
 /// Returns the error response for a request with an idempotency key that failed before all of its statements had run.
 /// After status 502, 503 or 504, the client can resend the request to continue it. Status 503 also means that this
 /// attempt had no effect.
-pub(super) fn stopped_response(error: Error) -> ApiResponse {
+pub(super) fn incomplete_request_response(error: Error) -> ApiResponse {
     match error.outcome() {
         // The cluster became unavailable between two statements. Use 504, because 502 would suggest that a statement
         // was in progress and may have crashed a node.

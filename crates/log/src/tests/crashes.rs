@@ -67,7 +67,7 @@ struct CrashTest {
 
 impl Model {
     /// Reads the state of `rig`'s log. Fails if a record's payload differs from what was appended.
-    fn read_from(rig: &TestLog) -> Result<Model, String> {
+    fn read_from_log(rig: &TestLog) -> Result<Model, String> {
         let state = rig.log.status();
         let mut records = BTreeMap::new();
         for found in rig
@@ -229,7 +229,7 @@ impl CrashTest {
 
     /// Checks that accepted operations are immediately visible to reads.
     fn check_readable(&self) -> Result<(), String> {
-        let found = Model::read_from(&self.rig)?;
+        let found = Model::read_from_log(&self.rig)?;
         if found != *self.current() {
             return Err(format!("the log contains {found:?}, expected {:?}", self.current()));
         }
@@ -249,7 +249,7 @@ impl CrashTest {
             .map_or(0, |last| usize::try_from(*last).expect("small"));
         let disk = self.rig.disk.clone();
         self.rig = TestLog::open(disk).map_err(|error| format!("does not open: {error}"))?;
-        let found = Model::read_from(&self.rig)?;
+        let found = Model::read_from_log(&self.rig)?;
         let allowed = &self.history[acknowledged..];
         let Some(nth) = allowed.iter().position(|model| *model == found) else {
             return Err(format!(
@@ -318,7 +318,7 @@ proptest! {
     #![proptest_config(ProptestConfig { max_shrink_iters: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn acknowledged_operations_survive_and_nothing_else_appears(actions in any_action_sequence()) {
+    fn crashes_lose_no_acknowledged_operation_and_add_no_records(actions in any_action_sequence()) {
         run_actions(&actions, false).map_err(TestCaseError::fail)?;
     }
 }

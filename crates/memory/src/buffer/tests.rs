@@ -15,8 +15,8 @@ fn failed_attempt_discards_only_its_own_output_and_releases_its_memory() {
     let mut first = make_buffer();
     first.extend_from_slice(b"kept");
     first.begin_attempt();
-    first.extend_with(MB, b'a');
-    assert!(first.extend_with(MB, b'b').is_empty());
+    first.extend_repeated(MB, b'a');
+    assert!(first.extend_repeated(MB, b'b').is_empty());
     first.push(b'c');
     assert_eq!(first.len(), MB + 4);
     assert!(first.end_attempt().unwrap_err().is_too_large);
@@ -24,14 +24,14 @@ fn failed_attempt_discards_only_its_own_output_and_releases_its_memory() {
 
     let mut second = make_buffer();
     second.begin_attempt();
-    second.extend_with(MB + MB / 2, b'd');
+    second.extend_repeated(MB + MB / 2, b'd');
     assert!(second.end_attempt().is_ok());
     let unsent = second.take();
 
     // Output that is appended outside `begin_attempt` and `end_attempt` is kept, even though it exceeds the share's
     // limit.
-    assert_eq!(first.extend_with(MB, b'e').len(), MB);
-    assert!(first.check_room().is_err());
+    assert_eq!(first.extend_repeated(MB, b'e').len(), MB);
+    assert!(first.check_can_grow().is_err());
     drop(unsent);
-    assert!(first.check_room().is_ok());
+    assert!(first.check_can_grow().is_ok());
 }

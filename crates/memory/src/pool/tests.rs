@@ -1,6 +1,6 @@
 //! Tests memory reservations. Each test uses its own pool instead of the process-wide pool.
 
-use super::{MemoryPool, Reservation, SMALL_BYTES, Share};
+use super::{MemoryPool, Reservation, SMALL_RESERVATION_BYTES_MAX, Share};
 
 const MB: usize = 1 << 20;
 
@@ -10,22 +10,26 @@ fn reserve(pool: &'static MemoryPool, bytes: usize) -> Result<Reservation, super
 }
 
 #[test]
-fn shares_add_up_to_less_than_the_limit_and_fit_each_other() {
+fn shares_fit_in_the_limit_and_have_the_required_relative_sizes() {
     let pool = MemoryPool::new(128 * MB);
     let total: usize = Share::ALL.iter().map(|share| pool.share_limit(*share)).sum();
     assert!(total <= 128 * MB / 100 * 80);
-    assert!(pool.large_limit(Share::Results) > pool.share_limit(Share::Apply));
-    assert!(pool.large_limit(Share::Writes) >= 2 * pool.share_limit(Share::QueuedWrites));
-    assert!(pool.large_limit(Share::Writes) + 7 >= 2 * pool.large_limit(Share::Transactions));
+    assert!(pool.large_reservation_limit(Share::Results) > pool.share_limit(Share::Apply));
+    assert!(pool.large_reservation_limit(Share::Writes) >= 2 * pool.share_limit(Share::QueuedWrites));
+    assert!(pool.large_reservation_limit(Share::Writes) + 7 >= 2 * pool.large_reservation_limit(Share::Transactions));
 }
 
 #[test]
-fn large_reservations_leave_room_for_small_ones() {
+fn large_reservations_cannot_starve_small_reservations() {
     static POOL: MemoryPool = MemoryPool::new(80 * MB);
     assert!(reserve(&POOL, 8 * MB).unwrap_err().is_too_large);
-    let large = reserve(&POOL, POOL.large_limit(Share::Requests)).unwrap();
-    assert!(!reserve(&POOL, SMALL_BYTES + 1).unwrap_err().is_too_large);
-    let small: Vec<Reservation> = std::iter::from_fn(|| reserve(&POOL, SMALL_BYTES).ok()).collect();
+    let large = reserve(&POOL, POOL.large_reservation_limit(Share::Requests)).unwrap();
+    assert!(
+        !reserve(&POOL, SMALL_RESERVATION_BYTES_MAX + 1)
+            .unwrap_err()
+            .is_too_large
+    );
+    let small: Vec<Reservation> = std::iter::from_fn(|| reserve(&POOL, SMALL_RESERVATION_BYTES_MAX).ok()).collect();
     assert_eq!(small.len(), 15);
     drop(small);
     let bytes = large.into_bytes(vec![0; 6 * MB]);
@@ -53,9 +57,9 @@ fn pressure_rejects_growth_and_cancels_the_largest_reservations_first() {
 }
 
 #[test]
-fn tiny_result_is_granted_while_its_share_is_overdrawn() {
+fn tiny_result_reservation_succeeds_when_share_is_over_its_limit() {
     static POOL: MemoryPool = MemoryPool::new(80 * MB);
     let [mut unsent, mut result] = [(); 2].map(|()| Reservation::in_pool(&POOL, Share::Results));
     unsent.resize(80 * MB);
-    assert!(result.try_resize(100).is_ok() && result.try_resize(SMALL_BYTES).is_err());
+    assert!(result.try_resize(100).is_ok() && result.try_resize(SMALL_RESERVATION_BYTES_MAX).is_err());
 }

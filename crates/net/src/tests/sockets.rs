@@ -61,10 +61,10 @@ impl TestListener {
     }
 
     async fn dial(&mut self, channel: Channel) -> (Duplex, Duplex) {
-        self.dial_through(&make_transport(), channel).await
+        self.dial_with_transport(&make_transport(), channel).await
     }
 
-    pub async fn dial_through(&mut self, transport: &TcpTransport, channel: Channel) -> (Duplex, Duplex) {
+    pub async fn dial_with_transport(&mut self, transport: &TcpTransport, channel: Channel) -> (Duplex, Duplex) {
         let local = transport.dial(&self.address, channel).await.unwrap();
         let (accepted_channel, remote, _) = with_timeout(self.accepted.recv()).await.unwrap();
         assert_eq!(accepted_channel, channel);
@@ -330,7 +330,7 @@ async fn idle_connections_do_not_lock_out_peers() {
         silent.push(TcpStream::connect(&listener.address).await.unwrap());
     }
     let newcomer = TcpTransport::new(TEST_TIMEOUT, Handle::current, NodeSecrets::default());
-    let (local, mut accepted) = listener.dial_through(&newcomer, Channel::Admission).await;
+    let (local, mut accepted) = listener.dial_with_transport(&newcomer, Channel::Admission).await;
     local.tx.send(Bytes::from_static(b"may I join")).await.unwrap();
     assert_eq!(with_timeout(accepted.rx.recv()).await.unwrap(), "may I join");
     assert!(newcomer.dial(&listener.address, Channel::Service).await.is_err());

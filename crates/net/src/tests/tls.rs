@@ -47,7 +47,7 @@ async fn start_tls_listener() -> (TestListener, TcpTransport) {
 async fn frames_arrive_whole_and_in_order_both_ways() {
     let (mut port, transport) = start_tls_listener().await;
     for channel in [Channel::Service, Channel::Bulk] {
-        let (local, remote) = port.dial_through(&transport, channel).await;
+        let (local, remote) = port.dial_with_transport(&transport, channel).await;
         let frames: Vec<Bytes> = (0..100_u32)
             .map(|n| Bytes::from(vec![n as u8; (n as usize * 9_077) % 500_000]))
             .collect();
@@ -168,7 +168,7 @@ async fn version_1_certificate_works_only_without_verification() {
     let mut port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
     let frames = [Bytes::from_static(b"frame")];
     let (local, remote) = port
-        .dial_through(&make_transport().with_tls(Some(connector)), Channel::Control)
+        .dial_with_transport(&make_transport().with_tls(Some(connector)), Channel::Control)
         .await;
     let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
     assert!(one == frames && other == frames);

@@ -30,7 +30,10 @@ fn credentials(line: &str, environment: &str) -> Result<Option<Credentials>, Str
         let value = environment.split(' ').find_map(|word| word.strip_prefix(&prefix));
         value.map(str::to_owned)
     };
-    parse(line)?.security.credentials.resolve_with(env_var, |_| Ok(None))
+    parse(line)?
+        .security
+        .credentials
+        .resolve_with_env_and_prompt(env_var, |_| Ok(None))
 }
 
 fn login(user: &str, password: &str) -> Option<Credentials> {
@@ -89,7 +92,7 @@ fn flags_override_the_environment() {
 }
 
 #[test]
-fn invalid_addresses_name_the_option() {
+fn invalid_address_error_names_the_option() {
     for (line, environment, text) in [
         ("-s ftp", None, "--scheme"),
         ("-p http", None, "--port"),
@@ -123,7 +126,7 @@ fn secrets_come_from_a_flag_a_file_or_the_environment() {
         assert_eq!(credentials(&line, environment), Ok(expected), "{line} {environment}");
     }
     let arguments = parse("-u ada").unwrap().security.credentials;
-    let prompted = arguments.resolve_with(|_| None, |name| Ok(Some(format!("{name}'s"))));
+    let prompted = arguments.resolve_with_env_and_prompt(|_| None, |name| Ok(Some(format!("{name}'s"))));
     assert_eq!(prompted, Ok(login("ada", "ada's")));
 }
 

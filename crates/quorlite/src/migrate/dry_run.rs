@@ -40,7 +40,7 @@ struct Change<T> {
 }
 
 /// Identifies the queries that capture a [`DatabaseState`], by their indexes in the request's list of statements.
-struct Probe {
+struct StateQueries {
     definitions: usize,
     columns: usize,
     /// The index of each table's row count query, keyed by the table name in lower case.
@@ -85,25 +85,25 @@ pub fn run(
         .map(|row| text_at(row, 0).to_ascii_lowercase())
         .collect();
     let mut batch = Batch::default();
-    let before = Probe::push(&mut batch, &tables);
+    let before = StateQueries::push(&mut batch, &tables);
     let (mut positions, mut renames) = (Vec::new(), Renames::new());
     for migration in pending {
         positions.push(batch.push_migration(migration, options)?);
         for (_, statement) in migration.statements()? {
-            find_new_names(statement, &mut tables, &mut renames);
+            record_new_names(statement, &mut tables, &mut renames);
         }
     }
-    let after = Probe::push(&mut batch, &tables);
+    let after = StateQueries::push(&mut batch, &tables);
     let results = batch.send(client, "dry_run&atomic=false", options)?;
     for (migration, positions) in pending.iter().zip(positions) {
         durations.push(batch.check_results(migration, positions, &results)?);
     }
     let (before, after) = (before.read(&results)?, after.read(&results)?);
-    let mut schema = compare(&before.definitions, &after.definitions);
+    let mut schema = pair_before_and_after(&before.definitions, &after.definitions);
     schema.retain(|change| change.before != change.after);
     Ok(Changes {
         schema,
-        rows: compare(&before.rows, &after.rows),
+        rows: pair_before_and_after(&before.rows, &after.rows),
         warnings: find_data_loss(client, &before, &after, &renames)?,
     })
 }
@@ -117,7 +117,7 @@ fn find_data_loss(
 ) -> anyhow::Result<Vec<String>> {
     let mut warnings = Vec::new();
     for (table, &rows) in before.rows.iter().filter(|(_, rows)| **rows > 0) {
-        let Some(successor) = find_successor(table, table, after.rows.keys(), renames) else {
+        let Some(successor) = find_name_after_migration(table, table, after.rows.keys(), renames) else {
             warnings.push(format!("table {table} would be dropped with its {rows} row(s)"));
             continue;
         };
@@ -127,7 +127,9 @@ fn find_data_loss(
         }
         for column in &before.columns[table] {
             let mut keys = [table, successor].into_iter().map(|table| format!("{table}.{column}"));
-            if keys.any(|key| find_successor(column, &key, after.columns[successor].iter(), renames).is_some()) {
+            if keys
+                .any(|key| find_name_after_migration(column, &key, after.columns[successor].iter(), renames).is_some())
+            {
                 continue;
             }
             let count = format!(
@@ -135,7 +137,7 @@ fn find_data_loss(
                 quote_identifier(column),
                 quote_identifier(table)
             );
-            if let Some(values @ 1..) = first_number(&query(client, &count)?) {
+            if let Some(values @ 1..) = first_cell_as_u64(&query(client, &count)?) {
                 warnings.push(format!(
                     "column {table}.{column} would be dropped with its {values} value(s)"
                 ));
@@ -145,10 +147,10 @@ fn find_data_loss(
     Ok(warnings)
 }
 
-impl Probe {
-    fn push(batch: &mut Batch, tables: &BTreeSet<String>) -> Probe {
+impl StateQueries {
+    fn push(batch: &mut Batch, tables: &BTreeSet<String>) -> StateQueries {
         let mut count = |table| batch.push(&format!("SELECT count(*) FROM main.{}", quote_identifier(table)));
-        Probe {
+        StateQueries {
             counts: tables.iter().map(|table| (table.clone(), count(table))).collect(),
             definitions: batch.push(SELECT_DEFINITIONS),
             columns: batch.push(SELECT_COLUMNS),
@@ -177,7 +179,7 @@ impl Probe {
         for table in state.columns.keys() {
             // Counting fails for some virtual tables, such as a contentless FTS5 table.
             let result = self.counts.get(&table.to_ascii_lowercase()).map(|at| &results[*at]);
-            let rows = result.and_then(|result| first_number(&result.values));
+            let rows = result.and_then(|result| first_cell_as_u64(&result.values));
             state.rows.extend(rows.map(|rows| (table.clone(), rows)));
         }
         Ok(state)
@@ -209,7 +211,7 @@ impl Changes {
     }
 }
 
-fn compare<T: Clone>(before: &BTreeMap<String, T>, after: &BTreeMap<String, T>) -> Vec<Change<T>> {
+fn pair_before_and_after<T: Clone>(before: &BTreeMap<String, T>, after: &BTreeMap<String, T>) -> Vec<Change<T>> {
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let changes = names.into_iter().map(|name| Change {
         name: name.clone(),
@@ -219,14 +221,14 @@ fn compare<T: Clone>(before: &BTreeMap<String, T>, after: &BTreeMap<String, T>) 
     changes.collect()
 }
 
-fn first_number(rows: &[Vec<serde_json::Value>]) -> Option<u64> {
+fn first_cell_as_u64(rows: &[Vec<serde_json::Value>]) -> Option<u64> {
     rows.first()?.first()?.as_u64()
 }
 
 /// Returns the name that the table or column `name` has after the migrations, or `None` if it was dropped. `remaining`
 /// lists the names that exist after the migrations. If `name` is not among them, its new name is looked up in `renames`
 /// under `key`.
-fn find_successor<'a>(
+fn find_name_after_migration<'a>(
     name: &str,
     key: &str,
     remaining: impl Iterator<Item = &'a String> + Clone,
@@ -239,12 +241,14 @@ fn find_successor<'a>(
 /// Adds the name of the table that `statement` creates or renames to `tables`, and records a renamed table or column in
 /// `renames`. The names must be parsed from the SQL text, because the row count queries are built before SQLite
 /// executes the statement.
-fn find_new_names(statement: &str, tables: &mut BTreeSet<String>, renames: &mut Renames) {
-    const NOISE: [&str; 8] = ["VIRTUAL", "IF", "NOT", "EXISTS", "main", ".", "COLUMN", "TABLE"];
+fn record_new_names(statement: &str, tables: &mut BTreeSet<String>, renames: &mut Renames) {
+    const IGNORED_TOKENS: [&str; 8] = ["VIRTUAL", "IF", "NOT", "EXISTS", "main", ".", "COLUMN", "TABLE"];
     if !sql::tokenize(statement).take(3).any(|word| is_one_of(word, &["TABLE"])) {
         return;
     }
-    let words = sql::tokenize(statement).filter(|word| !is_one_of(word, &NOISE)).take(6);
+    let words = sql::tokenize(statement)
+        .filter(|word| !is_one_of(word, &IGNORED_TOKENS))
+        .take(6);
     let words: Vec<String> = words.map(|word| unquoted(word).to_ascii_lowercase()).collect();
     match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["create", table, ..] => drop(tables.insert(table.to_owned())),

@@ -18,7 +18,7 @@ use crate::results::to_hex;
 
 /// The comments that mark the start of a down migration (the part of a file that reverts the migration) in the tools
 /// goose, dbmate and sql-migrate.
-const DOWN_MARKERS: [&str; 3] = ["-- +goose down", "-- migrate:down", "-- +migrate down"];
+const DOWN_MIGRATION_MARKERS: [&str; 3] = ["-- +goose down", "-- migrate:down", "-- +migrate down"];
 
 /// A migration file.
 pub struct Migration {
@@ -35,7 +35,7 @@ pub struct Migration {
 /// # Errors
 ///
 /// Fails if there are no migrations, if their order is undefined, or if a file is unreadable or not UTF-8.
-pub fn read_directory(directory: &Path) -> anyhow::Result<Vec<Migration>> {
+pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
     let journal = directory.join("meta/_journal.json");
     let files = match journal.exists() {
         true => list_journal_entries(directory, &journal).with_context(|| journal.display().to_string())?,
@@ -118,7 +118,7 @@ impl Migration {
             "{path}: the file contains a NUL character; save it as UTF-8"
         );
         let is_down_marker = |comment: &str| {
-            DOWN_MARKERS
+            DOWN_MIGRATION_MARKERS
                 .iter()
                 .any(|marker| comment.to_lowercase().starts_with(marker))
         };

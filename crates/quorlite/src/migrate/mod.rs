@@ -133,7 +133,7 @@ struct Migrator {
 
 impl Migrator {
     fn run(&mut self, directory: &Path, action: &Action<'_>) -> anyhow::Result<()> {
-        let migrations = files::read_directory(directory)?;
+        let migrations = files::read_migrations(directory)?;
         let history = self.fetch_history()?;
         if matches!(action, Action::Status) {
             self.print_status(&migrations, &history)?;

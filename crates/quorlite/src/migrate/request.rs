@@ -22,7 +22,7 @@ use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upl
 use crate::migrate::files::Migration;
 use crate::syntax::quote_literal;
 
-const CREATE_HISTORY: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
+const CREATE_HISTORY_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
                               checksum TEXT NOT NULL, applied_at TEXT NOT NULL)";
 
 /// Creates the temporary tables that are used to detect new foreign key violations.
@@ -70,7 +70,7 @@ pub struct StatementResult {
 
 /// The purpose of a statement, which determines how its error is reported.
 #[derive(Clone, Copy)]
-enum Origin {
+enum StatementPurpose {
     Bookkeeping,
     /// A statement of the migration file, at this line.
     Line(usize),
@@ -82,24 +82,24 @@ enum Origin {
 #[derive(Default)]
 pub struct Batch {
     statements: Vec<String>,
-    origins: Vec<Origin>,
+    origins: Vec<StatementPurpose>,
 }
 
 impl Batch {
     /// Appends a statement that is not part of a migration file, and returns its index in the batch.
     pub fn push(&mut self, sql: &str) -> usize {
-        self.push_from(Origin::Bookkeeping, &[sql]);
+        self.push_with_purpose(StatementPurpose::Bookkeeping, &[sql]);
         self.statements.len() - 1
     }
 
-    fn push_from(&mut self, origin: Origin, statements: &[&str]) {
+    fn push_with_purpose(&mut self, origin: StatementPurpose, statements: &[&str]) {
         self.statements.extend(statements.iter().map(|sql| (*sql).to_owned()));
         self.origins.resize(self.statements.len(), origin);
     }
 
     /// Appends the statements that record `migration` as applied. They fail if it is already recorded.
     pub fn push_history_row(&mut self, migration: &Migration) {
-        self.push(CREATE_HISTORY);
+        self.push(CREATE_HISTORY_TABLE);
         self.push(&format!(
             "INSERT INTO quorlite_migrations VALUES({}, '{}', strftime('%Y-%m-%dT%H:%M:%SZ'))",
             quote_literal(&migration.name),
@@ -116,25 +116,28 @@ impl Batch {
         let start = self.push("PRAGMA foreign_keys=OFF");
         self.push_history_row(migration);
         if options.checks_foreign_keys {
-            self.push_from(Origin::Bookkeeping, &CREATE_VIOLATION_TABLES);
-            self.push_from(Origin::FindViolations, &[RECORD_VIOLATIONS_BEFORE, RECORD_DEFINITIONS]);
+            self.push_with_purpose(StatementPurpose::Bookkeeping, &CREATE_VIOLATION_TABLES);
+            self.push_with_purpose(
+                StatementPurpose::FindViolations,
+                &[RECORD_VIOLATIONS_BEFORE, RECORD_DEFINITIONS],
+            );
         }
         for (line, sql) in migration.statements()? {
-            self.push_from(Origin::Line(line), &[sql]);
+            self.push_with_purpose(StatementPurpose::Line(line), &[sql]);
         }
         if options.checks_foreign_keys {
             let describe = format!(
                 "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' || parent \
                  FROM {NEW_VIOLATIONS} GROUP BY child, parent"
             );
-            self.push_from(
-                Origin::FindViolations,
+            self.push_with_purpose(
+                StatementPurpose::FindViolations,
                 &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS, &describe],
             );
             // If there is a new foreign key violation, this statement inserts NULL into a NOT NULL column. The
             // resulting error rolls back the request.
             let fail = format!("INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM {NEW_VIOLATIONS}");
-            self.push_from(Origin::FailOnNewViolations, &[&fail]);
+            self.push_with_purpose(StatementPurpose::FailOnNewViolations, &[&fail]);
             self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids");
         }
         Ok(start..self.statements.len())
@@ -187,11 +190,11 @@ impl Batch {
             seconds += results[at].time;
             let Some(error) = &results[at].error else { continue };
             match self.origins[at] {
-                Origin::Line(line) => bail!("{path}:{line}: {error}"),
-                Origin::FindViolations => bail!(
+                StatementPurpose::Line(line) => bail!("{path}:{line}: {error}"),
+                StatementPurpose::FindViolations => bail!(
                     "{path}: could not check foreign keys: {error}; to migrate anyway, use --skip-foreign-key-check"
                 ),
-                Origin::FailOnNewViolations if !results[at - 1].values.is_empty() => {
+                StatementPurpose::FailOnNewViolations if !results[at - 1].values.is_empty() => {
                     let violations: Vec<&str> = results[at - 1].values.iter().map(|row| text_at(row, 0)).collect();
                     bail!(
                         "{path}: FOREIGN KEY constraint failed: {}; foreign key actions such as ON DELETE CASCADE do \
@@ -199,7 +202,7 @@ impl Batch {
                         violations.join(", ")
                     )
                 }
-                Origin::Bookkeeping | Origin::FailOnNewViolations => bail!("{path}: {error}"),
+                StatementPurpose::Bookkeeping | StatementPurpose::FailOnNewViolations => bail!("{path}: {error}"),
             }
         }
         Ok(seconds)

@@ -29,7 +29,7 @@ pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN",
 pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
 
 /// Returns whether `text` could be read back as NULL, a number or a BLOB unless it is quoted.
-pub fn is_ambiguous(text: &str) -> bool {
+pub fn is_ambiguous_unquoted(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
     let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
     let is_number = digits.first().is_some_and(u8::is_ascii_digit) && !has_leading_zero && text.parse::<f64>().is_ok();
@@ -66,7 +66,7 @@ impl Renderer for ExportRenderer {
         for cell in cells {
             match cell {
                 CellValue::Null if cells.len() == 1 => self.0.push_cell(NULL_FIELD),
-                CellValue::Text(text) if is_ambiguous(text) => self.0.push_field(text, true),
+                CellValue::Text(text) if is_ambiguous_unquoted(text) => self.0.push_field(text, true),
                 CellValue::Blob(bytes) => self.0.push_cell(&format!("{BLOB_PREFIX}{}", to_hex(bytes))),
                 cell => self.0.push_cell(&cell.to_text("")),
             }

@@ -23,7 +23,7 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
-use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_beginning, remove_hop_by_hop_headers};
+use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers};
 
 /// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
 /// released.
@@ -138,13 +138,13 @@ impl Forwarder {
             };
             let has_responded = matches!(received, Some(Ok(_)));
             let (failure, response) = match received {
-                Some(Ok(response)) => match find_failure(&response).filter(|_| request.accesses_database()) {
+                Some(Ok(response)) => match find_retryable_failure(&response).filter(|_| request.accesses_database()) {
                     Some(failure) => (failure, response),
                     None => return response,
                 },
                 Some(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
-                Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, no_response_from(&host)),
-                None => (AttemptFailure::Timeout, no_response_from(&host)),
+                Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, outcome_unknown_response(&host)),
+                None => (AttemptFailure::Timeout, outcome_unknown_response(&host)),
             };
             // Switch to another node, unless this node responded that the outcome of the request is unknown. Such a
             // node has already detected that the leader failed, whereas other nodes may not have detected it yet.
@@ -178,7 +178,7 @@ impl Forwarder {
         }
         let (buffered, rest) = match is_upgrade || EventSplitter::for_response(&head.headers).is_some() {
             true => (Bytes::new(), Some(body)),
-            false => read_beginning(body, RESPONSE_BUFFER_BYTES_MAX).await?,
+            false => read_body_prefix(body, RESPONSE_BUFFER_BYTES_MAX).await?,
         };
         let rest = rest.map(|rest| (host.to_owned(), rest));
         Ok(Response::from_parts(head, NodeBody { buffered, rest }))
@@ -280,7 +280,7 @@ async fn run_tunnel(nodes: Arc<NodePool>, host: String, (client, node): (OnUpgra
 }
 
 /// Returns the failure that a node's response reports, if another attempt could succeed.
-fn find_failure(response: &Response<NodeBody>) -> Option<AttemptFailure> {
+fn find_retryable_failure(response: &Response<NodeBody>) -> Option<AttemptFailure> {
     /// The top-level `code` field is present only if the request as a whole failed.
     #[derive(Deserialize)]
     struct Failure<'a> {
@@ -313,7 +313,7 @@ fn unreachable_response(reason: &str) -> Response<NodeBody> {
     response
 }
 
-fn no_response_from(host: &str) -> Response<NodeBody> {
+fn outcome_unknown_response(host: &str) -> Response<NodeBody> {
     let text = format!("no complete response from {host}: the request may or may not have taken effect\n");
     text_response(StatusCode::BAD_GATEWAY, &text)
 }

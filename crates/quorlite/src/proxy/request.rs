@@ -105,7 +105,7 @@ impl PendingRequest {
                 let reserved = length.map_or(BUFFER_BYTES_MAX as u32, |length| length as u32);
                 // Acquiring the permits fails only if the semaphore is closed, which never happens.
                 let permit = Arc::clone(budget).acquire_many_owned(reserved).await.ok();
-                let (buffered, rest) = read_beginning(body, BUFFER_BYTES_MAX).await?;
+                let (buffered, rest) = read_body_prefix(body, BUFFER_BYTES_MAX).await?;
                 // A request of unknown length has reserved the maximum, so keep only what its body uses.
                 let permit = permit.and_then(|mut permit| permit.split(buffered.len().min(permit.num_permits())));
                 (buffered, rest, permit)
@@ -125,7 +125,7 @@ impl PendingRequest {
     pub fn start_attempt(&mut self, retry: &Retry) -> (HeaderMap, reqwest::Body) {
         let mut headers = self.head.headers.clone();
         if self.is_buffered && self.policy != RetryPolicy::IfNoEffect {
-            let attempt = match (retry.must_only_resolve(), retry.may_have_taken_effect()) {
+            let attempt = match (retry.must_only_look_up_outcome(), retry.may_have_taken_effect()) {
                 (true, _) => "resolve",
                 (false, true) => "resend",
                 (false, false) => "first",
@@ -164,7 +164,7 @@ impl PendingRequest {
 
 /// Reads `body` until it ends or more than `bytes_max` bytes have arrived. Returns these bytes, and the body if it has
 /// not ended.
-pub async fn read_beginning<B>(mut body: B, bytes_max: usize) -> Result<(Bytes, Option<B>), B::Error>
+pub async fn read_body_prefix<B>(mut body: B, bytes_max: usize) -> Result<(Bytes, Option<B>), B::Error>
 where
     B: Body<Data = Bytes> + Unpin,
 {

@@ -80,7 +80,7 @@ pub struct ShellArguments {
 impl ShellArguments {
     /// Parses `args` using the clap definition `command`, which must include the options of [`ShellArguments`]. As in
     /// rqlite's shell, a repeated option overrides the earlier value.
-    fn parse_with(command: clap::Command, args: &[String]) -> Result<Self, clap::Error> {
+    fn parse_with_command(command: clap::Command, args: &[String]) -> Result<Self, clap::Error> {
         let program = command.get_name().to_owned();
         let matches = command
             .args_override_self(true)
@@ -108,7 +108,7 @@ fn parse_mode(name: &str) -> Result<OutputMode, String> {
 
 /// Runs the shell. `command` defines the command line, and `args` are the arguments after the program name.
 pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitCode {
-    let problem = match ShellArguments::parse_with(command, args) {
+    let problem = match ShellArguments::parse_with_command(command, args) {
         Err(help) if !help.use_stderr() => return exit_code(help.print().is_err()),
         Err(error) => format_usage_error(&error),
         Ok(options) if options.is_version => return exit_code(print_and_flush(&version_text()).is_err()),

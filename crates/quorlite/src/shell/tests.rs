@@ -4,7 +4,7 @@ use super::*;
 
 fn parse_options(line: &str) -> Result<ShellArguments, String> {
     let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    ShellArguments::parse_with(ShellArguments::command(), &args).map_err(|error| format_usage_error(&error))
+    ShellArguments::parse_with_command(ShellArguments::command(), &args).map_err(|error| format_usage_error(&error))
 }
 
 fn parse_settings(line: &str) -> Result<ClientSettings, String> {
@@ -12,7 +12,7 @@ fn parse_settings(line: &str) -> Result<ClientSettings, String> {
 }
 
 #[test]
-fn accepts_the_syntax_of_rqlite() {
+fn accepts_rqlite_shell_flags() {
     for line in [
         "--port 8",
         "--port=8",

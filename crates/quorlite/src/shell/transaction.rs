@@ -74,7 +74,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         if session.should_stop_script(errors_before) {
             break;
         }
-        if !is_typed && session.transaction.is_autocommit() && syntax::is_meant_to_begin(statement) {
+        if !is_typed && session.transaction.is_autocommit() && syntax::looks_like_begin(statement) {
             session.transaction.script_syntax = Some(syntax);
         }
         let outcome = run_statement(session, statement);
@@ -99,7 +99,7 @@ fn can_send_in_one_request(statements: &[&str]) -> bool {
             StatementKind::Control(Control::Begin(BeginMode::Deferred | BeginMode::Immediate)) => is_open = true,
             StatementKind::Control(Control::Commit | Control::Rollback) => is_open = false,
             StatementKind::Control(_) => return false,
-            _ if syntax::is_meant_to_begin(statement) => return false,
+            _ if syntax::looks_like_begin(statement) => return false,
             _ => {}
         }
     }
@@ -134,11 +134,11 @@ fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) ->
 /// Runs, buffers or rejects one statement.
 fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
     let control = match sql::classify(statement) {
-        StatementKind::Control(control) => Some(session.transaction.resolve_release(control)),
+        StatementKind::Control(control) => Some(session.transaction.track_savepoints(control)),
         _ => None,
     };
     let is_script_transaction = session.transaction.script_syntax.is_some();
-    if control.is_none() && syntax::is_meant_to_begin(statement) {
+    if control.is_none() && syntax::looks_like_begin(statement) {
         let excerpt = statement_excerpt(statement);
         let message = format!("syntax error or missing semicolon in: {excerpt}");
         if session.transaction.is_autocommit() {
@@ -287,7 +287,7 @@ fn commit(session: &mut Session) -> Result<(), ClientError> {
 fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Value, ClientError> {
     let mut attempts = 1;
     loop {
-        let error = match send_end(session, "COMMIT") {
+        let error = match send_commit_or_rollback(session, "COMMIT") {
             Ok(response) if response["code"] == "outcome_unknown" => ClientError::Request(error_message(&response)),
             outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized(_))) => return outcome,
             Err(error) => error,
@@ -303,7 +303,7 @@ fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Va
 /// Rolls back the open transaction. Fails if the server reports that the transaction has already committed, which can
 /// happen after the user interrupted a COMMIT.
 fn roll_back(session: &mut Session) -> Result<(), ClientError> {
-    let response = send_end(session, "ROLLBACK");
+    let response = send_commit_or_rollback(session, "ROLLBACK");
     session.transaction.headers = session.transaction.autocommit_headers.clone();
     match response? {
         response if response["error"].is_null() => Ok(()),
@@ -313,7 +313,7 @@ fn roll_back(session: &mut Session) -> Result<(), ClientError> {
 
 /// Sends COMMIT or ROLLBACK, and returns the response. While the outcome is unknown, the transaction stays open in the
 /// shell, so that the statement can be repeated.
-fn send_end(session: &mut Session, statement: &str) -> Result<serde_json::Value, ClientError> {
+fn send_commit_or_rollback(session: &mut Session, statement: &str) -> Result<serde_json::Value, ClientError> {
     let client = std::rc::Rc::clone(&session.client);
     // Send the statement to `/db/query`, because every user who can begin a transaction, including a read-only user, is
     // authorized to use that endpoint.
@@ -387,7 +387,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     if open.statements.is_empty() {
         return Ok(());
     }
-    if open.needs_load() {
+    if open.needs_load_endpoint() {
         return load_buffered_transaction(session, open);
     }
     // Send a plain BEGIN instead of the script's BEGIN statement. The transaction mode is irrelevant within a single

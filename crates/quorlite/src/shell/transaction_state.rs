@@ -157,7 +157,7 @@ impl ShellTransaction {
     /// Tracks savepoint nesting for the transaction control statement `control`, which is about to run. Returns
     /// `Control::Commit` if `control` is a RELEASE that ends the transaction, and otherwise returns `control`
     /// unchanged.
-    pub fn resolve_release(&mut self, control: Control) -> Control {
+    pub fn track_savepoints(&mut self, control: Control) -> Control {
         let is_autocommit = self.is_autocommit();
         match (&control, &mut self.outer_savepoint) {
             (Control::Savepoint(name), outer) if is_autocommit => *outer = Some((name.clone(), 1)),
@@ -213,7 +213,7 @@ impl BufferedTransaction {
     /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
     /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
     /// tables. However, it returns no rows, and does not reject leftover TEMP tables.
-    pub fn needs_load(&self) -> bool {
+    pub fn needs_load_endpoint(&self) -> bool {
         let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
         let has = |kind: StatementKind| self.statements.iter().any(|text| sql::classify(text) == kind);
         let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");

@@ -69,7 +69,7 @@ fn summarize(report: &Value) -> Vec<String> {
     lines.chain(report["error"].as_str().map(str::to_owned)).collect()
 }
 
-fn assert_fails(report: &Value, message: &str) {
+fn assert_error_contains(report: &Value, message: &str) {
     assert!(
         report["error"].as_str().is_some_and(|error| error.contains(message)),
         "{report}"
@@ -118,7 +118,7 @@ fn prisma_and_drizzle_rebuilds_keep_child_rows() {
         assert_eq!(tested, [format!("tested {first}"), format!("tested {second}")]);
         node.execute(&format!(".read {}", directory.0.path().join(files[0]).display()));
         node.execute("INSERT INTO users VALUES(7, 'ada'); INSERT INTO posts VALUES(1, 7, 'hello')");
-        assert_fails(&directory.run(node.port, &[]), "already exists");
+        assert_error_contains(&directory.run(node.port, &[]), "already exists");
         let recorded = summarize(&directory.run(node.port, &["--baseline", first]));
         assert_eq!(recorded, [format!("recorded {first}")]);
         assert_eq!(summarize(&directory.run(node.port, &[])), [format!("applied {second}")]);
@@ -158,7 +158,7 @@ fn files_run_once_in_numeric_order_and_must_not_change() {
     directory.write("10_b.sql", "INSERT INTO t VALUES(4)");
     directory.write("12_d.sql", "INSERT INTO t VALUES(5)");
     std::fs::remove_file(directory.0.path().join("11_c.sql")).unwrap();
-    assert_fails(
+    assert_error_contains(
         &directory.run(node.port, &[]),
         "10_b.sql has changed since it was applied",
     );
@@ -191,9 +191,9 @@ fn an_invalid_file_is_rejected_before_anything_runs() {
     ] {
         let directory = Directory::new(&[("1_a.sql", "CREATE TABLE t(n)")]);
         directory.write(name, content);
-        assert_fails(&directory.run(node.port, &[]), message);
+        assert_error_contains(&directory.run(node.port, &[]), message);
     }
-    assert_fails(&Directory::new(&[]).run(node.port, &[]), "no migrations found");
+    assert_error_contains(&Directory::new(&[]).run(node.port, &[]), "no migrations found");
     assert_eq!(
         node.execute("SELECT name FROM sqlite_schema WHERE name = 't'"),
         "name\n"
@@ -208,7 +208,7 @@ fn only_new_foreign_key_violations_fail_a_migration() {
     let directory = Directory::new(&[("1.sql", REBUILD_PARENT), ("2.sql", "DELETE FROM parent WHERE id = 1")]);
     for args in [&["--dry-run"][..], &[]] {
         let message = "2.sql: FOREIGN KEY constraint failed: 1 more row(s) in child refer to a missing row in parent";
-        assert_fails(&directory.run(node.port, args), message);
+        assert_error_contains(&directory.run(node.port, args), message);
     }
     let counts = "SELECT (SELECT count(*) FROM parent) || (SELECT count(*) FROM child)";
     assert_eq!(query_value(node.port, counts), Some(json!("23")));
@@ -239,7 +239,7 @@ fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
         };
         let report = Directory::new(&[("1.sql", &rebuild), ("2.sql", &second)]).run(node.port, &[]);
         assert_eq!(summarize(&report)[0], "applied 1", "{key}");
-        assert_fails(&report, "2.sql: FOREIGN KEY constraint failed: 1 more row(s) in child");
+        assert_error_contains(&report, "2.sql: FOREIGN KEY constraint failed: 1 more row(s) in child");
     }
 }
 
@@ -288,7 +288,7 @@ fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
     assert_eq!(schema.len(), 6, "{report}");
     assert_eq!(schema[5]["after"], "CREATE TABLE \"parent\"(id INTEGER PRIMARY KEY)");
     directory.write("3.sql", "\nINSERT INTO parent VALUES(1)");
-    assert_fails(
+    assert_error_contains(
         &directory.run(node.port, &["--dry-run"]),
         "3.sql:2: UNIQUE constraint failed",
     );
@@ -315,7 +315,7 @@ fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
     });
     node.execute("CREATE TABLE t(n)");
     send_signal(child.id(), Signal::INT);
-    assert_fails(&wait_for_report(child), "cancel");
+    assert_error_contains(&wait_for_report(child), "cancel");
     wait_until("the end of the dry run", || !is_running());
 }
 
@@ -330,7 +330,7 @@ fn ctrl_c_and_the_timeout_roll_back_a_migration() {
             .contains("quorlite_migrations(")
     });
     send_signal(child.id(), Signal::INT);
-    assert_fails(&wait_for_report(child), "cancel");
+    assert_error_contains(&wait_for_report(child), "cancel");
     // This write would wait forever, or fail because the table exists, unless the migration has been rolled back.
     node.execute("CREATE TABLE endless(n); DROP TABLE endless");
     for args in [&["--timeout=200ms"][..], &["--timeout=200ms", "--dry-run"]] {
@@ -339,7 +339,7 @@ fn ctrl_c_and_the_timeout_roll_back_a_migration() {
     assert_eq!(summarize(&directory.run(node.port, &["status"])), ["pending 1"]);
 }
 
-fn create_log_directory() -> Directory {
+fn create_migrations_with_log_table() -> Directory {
     Directory::new(&[("0.sql", &format!("{PARENT_AND_CHILD} CREATE TABLE log(n)"))])
 }
 
@@ -354,14 +354,14 @@ fn add_logged_rebuilds(directory: &Directory, count: usize) {
 
 /// A query that returns 1 if the `log` table matches the migration history: each recorded migration ran completely,
 /// exactly once and in order, and no other migration ran. Also checks that no `child` rows were lost.
-const IS_LOG_CONSISTENT: &str =
+const LOG_CONSISTENCY_QUERY: &str =
     "SELECT (SELECT count(*) FROM child) = 2 AND (SELECT group_concat(n ORDER BY rowid) FROM log)
     IS (SELECT group_concat(name || ',' || name ORDER BY name + 0) FROM quorlite_migrations WHERE name <> '0')";
 
 #[test]
 fn concurrent_clients_apply_each_file_once() {
     let node = Node::start_with(&["-fk"]);
-    let directory = create_log_directory();
+    let directory = create_migrations_with_log_table();
     add_logged_rebuilds(&directory, 9);
     let clients = [(); 3].map(|()| directory.spawn(node.port, &["--json"]));
     let mut lines: Vec<String> = clients.map(wait_for_report).iter().flat_map(summarize).collect();
@@ -371,14 +371,14 @@ fn concurrent_clients_apply_each_file_once() {
         lines,
         (0..=9).map(|number| format!("applied {number}")).collect::<Vec<_>>()
     );
-    assert_eq!(query_value(node.port, IS_LOG_CONSISTENT), Some(json!(1)));
+    assert_eq!(query_value(node.port, LOG_CONSISTENCY_QUERY), Some(json!(1)));
 }
 
 #[test]
 fn killing_the_leader_or_the_client_never_applies_part_of_a_file() {
     let home = tempfile::tempdir().unwrap();
     let nodes = SupervisedNode::start_cluster(home.path());
-    let directory = create_log_directory();
+    let directory = create_migrations_with_log_table();
     let finish = || {
         wait_until("a successful run", || {
             directory.run(nodes[0].port, &[])["error"].is_null()
@@ -389,7 +389,7 @@ fn killing_the_leader_or_the_client_never_applies_part_of_a_file() {
     let assert_consistent = |port| {
         let mut value = None;
         wait_until("a linearizable read", || {
-            value = query_value(port, IS_LOG_CONSISTENT);
+            value = query_value(port, LOG_CONSISTENCY_QUERY);
             value.is_some()
         });
         assert_eq!(value, Some(json!(1)), "seed {seed}");

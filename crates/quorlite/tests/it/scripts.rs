@@ -97,7 +97,7 @@ fn a_script_runs_in_one_session() {
 }
 
 #[test]
-fn a_temp_table_never_vanishes_in_the_middle_of_a_script() {
+fn a_script_stops_instead_of_silently_losing_a_temp_table() {
     let node = start_node_with_user_table();
     let rebuild = "CREATE TEMP TABLE copy AS SELECT id FROM User; SELECT 1;\nDELETE FROM User;\n\
                    INSERT INTO User SELECT id + 1 FROM copy;\n";

@@ -512,7 +512,7 @@ async fn query_returns_the_index_from_which_to_resume_the_change_feed() {
 }
 
 #[tokio::test]
-async fn disabled_capture_is_reenabled_by_cdc_and_ends_live_queries() {
+async fn cdc_reenables_capture_and_disabling_capture_ends_live_queries() {
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
     let (_temp_dir, dir) = temp_data_dir();
     let off = r#"{"changes":false}"#;

@@ -16,7 +16,7 @@ use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, t
 const DEFAULT_FILE_COUNT: u64 = 24;
 
 /// The server is killed and restarted each time that this many files have been sent to it.
-const FILES_PER_CRASH: u64 = 8;
+const FILES_PER_RESTART: u64 = 8;
 
 /// One in this many files is sent to `/boot` instead of `/db/load`.
 const FILES_PER_BOOT_IMPORT: u64 = 4;
@@ -383,7 +383,7 @@ async fn hostile_files_do_not_crash_the_server() {
         }
         let read = server.post("/db/query", READ_WORKLOAD).await;
         assert_eq!(read.status, 200, "{}", read.body);
-        if number % FILES_PER_CRASH == FILES_PER_CRASH - 1 {
+        if number % FILES_PER_RESTART == FILES_PER_RESTART - 1 {
             kill_server(server).await;
             server = TestServer::spawn(&dir, &addresses, &[]);
             server.wait_ready().await;

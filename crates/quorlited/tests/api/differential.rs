@@ -80,7 +80,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "On `/db/*`, `RETURNING` replaces the counters with rows",
-        "`FrontEnd::hide_unreported` removes the counters",
+        "`FrontEnd::clear_unreported_fields` removes the counters",
     ),
     (
         "On `/db/*`, a comment after the last semicolon counts as a statement",
@@ -94,7 +94,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
 
 /// What a client observes about one statement.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Observed {
+struct ObservedResult {
     columns: Vec<String>,
     rows: Vec<Vec<Value>>,
     /// The number of changed rows, after an INSERT, UPDATE or DELETE.
@@ -109,7 +109,7 @@ struct Observed {
 #[derive(Clone, Debug, PartialEq)]
 enum Response {
     /// The results of the statements that ran.
-    Results(Vec<Observed>),
+    Results(Vec<ObservedResult>),
     /// The parameter names and column names, and whether the statement is read-only.
     Description(Vec<Option<String>>, Vec<String>, bool),
 }
@@ -191,7 +191,7 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
         writeln!(history, "client {id} ({:?}, node {node}): {action:?}", client.front_end).unwrap();
         let mut expected = oracle.run(id, &action);
         let actual = client.run(&cluster.nodes[node], &action).await;
-        client.front_end.hide_unreported(&mut expected);
+        client.front_end.clear_unreported_fields(&mut expected);
         assert_eq!(actual, expected, "{history}");
         if let Some(is_autocommit) = client.is_autocommit(&cluster.nodes[node]).await {
             assert_eq!(is_autocommit, oracle.is_autocommit(id), "autocommit\n{history}");

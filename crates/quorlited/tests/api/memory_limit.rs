@@ -50,7 +50,7 @@ fn read_status(stream: &mut TcpStream) -> u16 {
     status.map_or(0, |status| status.parse().unwrap())
 }
 
-async fn wait_for_share_use(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
+async fn wait_for_memory_usage(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
     let target = format!("/status?key=memory.shares.{share}.used");
     let is_expected = |response: &crate::server::TestResponse| predicate(response.body.trim().parse().unwrap());
     server.wait_for(&target, is_expected).await;
@@ -88,7 +88,7 @@ async fn excess_uploads_are_rejected_and_small_writes_continue() {
     let request = format_post("/db/execute", &upload);
     let (start, end) = request.split_at(request.len() - 1);
     let mut unfinished = send_raw(&server, start);
-    wait_for_share_use(&server, "requests", |used| used >= 6 * MB).await;
+    wait_for_memory_usage(&server, "requests", |used| used >= 6 * MB).await;
     let rejected = server.post("/db/execute", &upload).await;
     assert_eq!((rejected.status, rejected.header("retry-after")), (503, Some("1")));
     execute_ok(&server, "INSERT INTO t VALUES(1)").await;
@@ -100,7 +100,7 @@ async fn excess_uploads_are_rejected_and_small_writes_continue() {
     let stored = responses.iter().filter(|response| response.status == 200).count();
     let count = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.json();
     assert_eq!(count["results"][0]["values"], json!([[stored + 2]]));
-    wait_for_share_use(&server, "requests", |used| used == 0).await;
+    wait_for_memory_usage(&server, "requests", |used| used == 0).await;
 }
 
 #[tokio::test]
@@ -174,11 +174,11 @@ async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
     }
     assert_eq!(statuses, [200, 200, 503]);
     drop(streams);
-    wait_for_share_use(&server, "subscriptions", |used| used == 0).await;
+    wait_for_memory_usage(&server, "subscriptions", |used| used == 0).await;
 }
 
 #[tokio::test]
-async fn stored_sql_is_limited_in_count_and_in_expansion() {
+async fn stored_statement_count_and_expanded_batch_size_are_limited() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});
     // Regression test: the cost of `store_sql` used to grow with the number of stored statements, which made this
@@ -199,11 +199,11 @@ async fn large_request_heads_are_limited() {
     let (server, _temp_dir) = start_with_limit(128, &[]).await;
     let head = format!("GET /readyz HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(700_000));
     let mut first = send_raw(&server, &head);
-    wait_for_share_use(&server, "headers", |used| used >= 700_000).await;
+    wait_for_memory_usage(&server, "headers", |used| used >= 700_000).await;
     assert_ne!(read_status(&mut send_raw(&server, &format!("{head}\r\n\r\n"))), 200);
     first.write_all(b"\r\n\r\n").unwrap();
     assert_eq!(read_status(&mut first), 200);
-    wait_for_share_use(&server, "headers", |used| used == 0).await;
+    wait_for_memory_usage(&server, "headers", |used| used == 0).await;
 }
 
 #[tokio::test]
@@ -226,8 +226,8 @@ async fn websocket_client_that_stops_reading_does_not_keep_its_results() {
         let header = [0x81, 0x80 | u8::try_from(text.len()).unwrap(), 0, 0, 0, 0];
         socket.write_all(&[&header[..], text.as_bytes()].concat()).unwrap();
     }
-    wait_for_share_use(&server, "results", |used| used > 0).await;
-    wait_for_share_use(&server, "results", |used| used == 0).await;
+    wait_for_memory_usage(&server, "results", |used| used > 0).await;
+    wait_for_memory_usage(&server, "results", |used| used == 0).await;
 }
 
 #[tokio::test]
@@ -243,7 +243,7 @@ async fn queued_writes_are_limited() {
 }
 
 #[tokio::test]
-async fn follower_does_not_queue_a_write_that_is_too_large_for_a_smaller_leader() {
+async fn follower_does_not_queue_a_write_that_exceeds_the_leaders_memory_limit() {
     let (leader, _leader_dir) = start_with_limit(64, &["-node-id", "small"]).await;
     let (_temp_dir, dir) = temp_data_dir();
     let limit = (1024 * MB).to_string();

@@ -129,7 +129,7 @@ async fn disconnect_cancels_a_slow_statement_that_was_previously_fast() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn outcome_is_known_after_the_node_of_the_transaction_was_removed() {
+async fn transaction_outcome_is_known_after_its_node_is_removed() {
     let mut cluster = TestCluster::form().await;
     cluster.nodes[0].post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     let insert = r#"["INSERT INTO t VALUES(1)"]"#;

@@ -33,7 +33,7 @@ macro_rules! pages {
 
         $(#[test]
         fn $name() {
-            run_workload($path);
+            run_page_commands($path);
         })*
     };
 }
@@ -73,7 +73,7 @@ fn repository_root() -> PathBuf {
 }
 
 /// Runs the commands of the documentation page `page`. Panics if a block of commands fails or prints unexpected output.
-fn run_workload(page: &str) {
+fn run_page_commands(page: &str) {
     let blocks = parse_blocks(&fs::read_to_string(repository_root().join(page)).unwrap()).unwrap();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(page.replace('/', "-"));
     let _ = fs::remove_dir_all(&dir);

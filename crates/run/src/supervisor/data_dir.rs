@@ -17,7 +17,7 @@ use crate::install::{Installer, format_paths, log_pending_files};
 use crate::local::{Baseline, find_process_using_databases};
 use crate::manifest::{Entry, EntryKind, Manifest};
 use crate::owner::Owner;
-use crate::plan::{Plan, Versions, build_cluster_tree, scan_local_tree};
+use crate::plan::{DataDirVersions, Plan, build_cluster_tree, scan_local_tree};
 use crate::replicator::{ReconcileScope, Replicator};
 use crate::tracker::{Tracker, TrackerError};
 
@@ -86,7 +86,7 @@ impl Supervisor<'_> {
     /// Fails if this machine could not take over with the current content of its data directory. Returns whether
     /// `--import` would replace files in the cluster.
     pub(super) fn check_data_dir(&mut self, copy: &LocalCopy) -> Result<bool, Error> {
-        let (plan, _) = self.plan_start(copy)?;
+        let (plan, _) = self.plan_takeover(copy)?;
         let root = &self.dir.root;
         let locations = self.local.keys().map(|path| root.join(path));
         let databases: Vec<PathBuf> = locations.filter(|location| has_database_header(location)).collect();
@@ -113,7 +113,7 @@ impl Supervisor<'_> {
 
     /// Compares the data directory with the cluster. Returns the plan for a takeover and the cluster's manifest, or
     /// fails if an operator must decide what to do with local changes.
-    fn plan_start(&mut self, copy: &LocalCopy) -> Result<(Plan, Manifest), Error> {
+    fn plan_takeover(&mut self, copy: &LocalCopy) -> Result<(Plan, Manifest), Error> {
         let (root, manifest) = (&self.dir.root, fetch_manifest(&self.cluster, self.app)?);
         let cluster = build_cluster_tree(&self.dir, &manifest, copy);
         let is_cluster_empty = cluster.len() <= 1;
@@ -124,7 +124,7 @@ impl Supervisor<'_> {
             is_import && path.to_str().is_some() || entries.any(|entry| entry.kind == EntryKind::Database)
         };
         self.local = scan_local_tree(&self.dir, &self.local, &is_database).map_err(Error::file(root))?;
-        let versions = Versions {
+        let versions = DataDirVersions {
             root,
             local: &self.local,
             baseline: &self.baseline,
@@ -168,7 +168,7 @@ impl Supervisor<'_> {
 
     /// Installs the cluster's files in the data directory, and stores the adopted local changes in the cluster.
     pub(super) fn synchronize_data_dir(&mut self, copy: LocalCopy) -> Result<Replicator, Error> {
-        let (mut plan, mut manifest) = self.plan_start(&copy)?;
+        let (mut plan, mut manifest) = self.plan_takeover(&copy)?;
         let root = self.dir.root.clone();
         // Mark the baseline as unclean, so that an interrupted installation is treated like a crash. The initial import
         // skips this step, because it installs no files from the cluster.

@@ -18,11 +18,11 @@ use crate::{Caller, Service, SqlRequest};
 
 /// A disk that reports "disk full" when the WAL would grow beyond 1 MB. After `failures_left` such failures, writes
 /// succeed again.
-struct BrieflyFullDisk {
+struct TemporarilyFullDisk {
     failures_left: AtomicU32,
 }
 
-impl FileFaults for BrieflyFullDisk {
+impl FileFaults for TemporarilyFullDisk {
     fn on_write(&self, path: &Path, offset: u64, _data: &[u8]) -> FaultAction {
         let is_beyond_limit = path.to_string_lossy().ends_with("-wal") && offset > 1_000_000;
         if is_beyond_limit && self.failures_left.load(Relaxed) > 0 {
@@ -59,7 +59,7 @@ async fn enqueue(service: &Service, sql: &str) -> QueuedWrite {
 async fn request_survives_a_temporarily_full_disk() {
     let dir = tempfile::tempdir().unwrap();
     // The batch fails once, and the large request then fails twice on its own.
-    let small_disk = Arc::new(BrieflyFullDisk {
+    let small_disk = Arc::new(TemporarilyFullDisk {
         failures_left: AtomicU32::new(3),
     });
     disk::install_faults(dir.path(), small_disk.clone());

@@ -162,7 +162,7 @@ impl<'r> Session<'r> {
             Box::pin(keyed.confirm_leader(self.service, self.caller)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
-            self.send(kind, sql, encoder).await
+            self.run_autocommit(kind, sql, encoder).await
         } else {
             // Box this future, so that it does not enlarge the future of a request that has no session state.
             Box::pin(self.run_with_state(kind, sql, encoder)).await
@@ -198,7 +198,7 @@ impl<'r> Session<'r> {
             (StatementKind::Control(Control::Savepoint(name)), None) => self.begin_savepoint(name, sql).await,
             (StatementKind::Control(control), None) => self.end_without_transaction(control, failed_commit).await,
             (StatementKind::Control(Control::Begin(_)), Some(_)) => {
-                Ok(failed("cannot start a transaction within a transaction"))
+                Ok(error_response("cannot start a transaction within a transaction"))
             }
             (StatementKind::Control(Control::Commit), Some(token)) => self.commit(token).await,
             (StatementKind::Control(Control::Release(name)), Some(token)) if self.state.is_ended_by_release(&name) => {
@@ -207,23 +207,23 @@ impl<'r> Session<'r> {
             (StatementKind::Control(Control::Rollback), Some(token)) => self.rollback(token).await,
             (StatementKind::Set(setting, is_on), None) => {
                 self.state.set(setting, is_on);
-                Ok(succeeded(0, None))
+                Ok(success_response(0, None))
             }
             (StatementKind::Timeout(milliseconds), _) if self.state.context.is_some() => {
                 self.state.db_timeout_ms = milliseconds.unwrap_or(self.state.db_timeout_ms);
                 let value = i64::try_from(self.state.db_timeout_ms).unwrap_or(i64::MAX);
-                Ok(single_value("db_timeout", value))
+                Ok(single_value_response("db_timeout", value))
             }
             (_, transaction) => {
-                let changes = match self.find_changes(&sql.statements) {
+                let changes = match self.find_session_changes(&sql.statements) {
                     Ok(changes) => changes,
                     Err(error) => return Ok(local_reply(make_rejected_reply(&sql, error))),
                 };
                 let served = match transaction {
                     Some(token) => self.run_in_transaction(token, kind, sql).await?,
-                    None => self.send(kind, sql, encoder).await?,
+                    None => self.run_autocommit(kind, sql, encoder).await?,
                 };
-                self.record_changes(changes, &served.response);
+                self.record_session_changes(changes, &served.response);
                 Ok(served)
             }
         }
@@ -272,7 +272,7 @@ impl<'r> Session<'r> {
     }
 
     /// Runs statements outside an interactive transaction.
-    async fn send<E: ResultEncoder>(
+    async fn run_autocommit<E: ResultEncoder>(
         &mut self,
         kind: RequestKind,
         mut sql: SqlRequest,
@@ -297,7 +297,7 @@ impl<'r> Session<'r> {
 
     /// Finds the statements that will change the session if they succeed. Fails if the session
     /// cannot run one of the statements.
-    fn find_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
+    fn find_session_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
         if self.state.context.is_none() {
             return Ok(Vec::new());
         }
@@ -316,7 +316,7 @@ impl<'r> Session<'r> {
                 }
                 StatementKind::Control(_) if !has_savepoints => {}
                 StatementKind::Control(_) if !is_single => return Err(SqlError::new(SAVEPOINT_NOT_SEPARATE_MESSAGE)),
-                StatementKind::Control(Control::Savepoint(name)) if !self.state.has_room_for_savepoint(name) => {
+                StatementKind::Control(Control::Savepoint(name)) if !self.state.can_add_savepoint(name) => {
                     return Err(SqlError::new(TOO_MANY_SAVEPOINTS_MESSAGE));
                 }
                 // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
@@ -332,7 +332,7 @@ impl<'r> Session<'r> {
 
     /// Updates the session state after a request: applies the `changes` whose statements succeeded, and takes over
     /// counters such as `last_insert_rowid()` from the last result.
-    fn record_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
+    fn record_session_changes(&mut self, changes: SessionChanges, response: &SqlResponse) {
         let reply = match response {
             SqlResponse::Reply(reply) => Some(reply),
             SqlResponse::Rows(_) => None,
@@ -396,13 +396,13 @@ impl<'r> Session<'r> {
         }
         self.state.transaction = token;
         self.state.has_unsent_settings = true;
-        Ok(succeeded(0, served.served_by))
+        Ok(success_response(0, served.served_by))
     }
 
     /// Handles a SAVEPOINT outside a transaction by beginning a transaction, as SQLite does.
     async fn begin_savepoint(&mut self, name: String, sql: SqlRequest) -> Result<Served<SqlResponse>, Error> {
-        if !self.state.has_room_for_savepoint(&name) {
-            return Ok(failed(TOO_MANY_SAVEPOINTS_MESSAGE));
+        if !self.state.can_add_savepoint(&name) {
+            return Ok(error_response(TOO_MANY_SAVEPOINTS_MESSAGE));
         }
         let begun = self.begin(BeginMode::Deferred).await?;
         let Some(token) = self.state.transaction else {
@@ -428,7 +428,7 @@ impl<'r> Session<'r> {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
         if self.has_claim(Claim::Committed) {
-            return Ok(committed_earlier());
+            return Ok(already_committed_response());
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
         // transaction's snapshot.
@@ -457,7 +457,7 @@ impl<'r> Session<'r> {
                 return Err(keyed.stop_diverged());
             }
             (keyed.claim, keyed.has_effects) = (Claim::Committed, true);
-            return Ok(committed_earlier());
+            return Ok(already_committed_response());
         }
         let served = ran.inspect_err(|error| match error.kind() {
             FailureKind::TransactionCommitted => self.state.set_transaction(None),
@@ -483,7 +483,7 @@ impl<'r> Session<'r> {
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
         if self.has_claim(Claim::Committed) {
             self.state.set_transaction(None);
-            return Ok(succeeded(0, None));
+            return Ok(success_response(0, None));
         }
         let is_aborted = self.state.is_aborted || self.has_claim(Claim::Denied);
         if let Some(keyed) = self.keyed.as_mut().filter(|_| !is_aborted) {
@@ -502,7 +502,7 @@ impl<'r> Session<'r> {
             self.state.set_transaction(None);
             self.state.failed_commit = failure.map(|_| token);
         }
-        committed.map(|served| succeeded(served.response.index, served.served_by))
+        committed.map(|served| success_response(served.response.index, served.served_by))
     }
 
     /// Rolls back the transaction. The session returns to autocommit mode even if the rollback fails, e.g. because
@@ -510,7 +510,7 @@ impl<'r> Session<'r> {
     async fn rollback(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
         self.state.set_transaction(None);
         self.service.rollback(self.caller, token).await?;
-        Ok(succeeded(0, None))
+        Ok(success_response(0, None))
     }
 
     /// Handles COMMIT, ROLLBACK or RELEASE in autocommit mode. Directly after a failed COMMIT, these statements refer
@@ -527,17 +527,17 @@ impl<'r> Session<'r> {
                 self.state.failed_commit = rolled_back.is_err().then_some(token);
                 rolled_back
             }
-            (Control::Commit, None) => Ok(failed("cannot commit - no transaction is active")),
+            (Control::Commit, None) => Ok(error_response("cannot commit - no transaction is active")),
             (Control::Release(name) | Control::RollbackTo(name), _) => {
-                Ok(failed(&format!("no such savepoint: {name}")))
+                Ok(error_response(&format!("no such savepoint: {name}")))
             }
-            _ => Ok(failed("cannot rollback - no transaction is active")),
+            _ => Ok(error_response("cannot rollback - no transaction is active")),
         }
     }
 }
 
 /// Returns the response to a statement that the session carried out itself. `index` is the log index of a COMMIT.
-fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
+fn success_response(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
     let reply = WriteReply {
         outcomes: vec![StatementResult::new(OutcomeKind::Changes(WriteCounters::default()))],
         index,
@@ -548,7 +548,7 @@ fn succeeded(index: u64, served_by: Option<String>) -> Served<SqlResponse> {
 }
 
 /// Returns the response to a statement whose transaction was committed by an earlier attempt of the same request.
-fn committed_earlier() -> Served<SqlResponse> {
+fn already_committed_response() -> Served<SqlResponse> {
     Served {
         response: SqlResponse::Reply(WriteReply::summarized(
             COMMITTED_EARLIER_MESSAGE,
@@ -559,14 +559,14 @@ fn committed_earlier() -> Served<SqlResponse> {
 }
 
 /// Returns the response to a statement that the session rejected.
-fn failed(message: &str) -> Served<SqlResponse> {
-    single_result(OutcomeKind::Error(SqlError::new(message)))
+fn error_response(message: &str) -> Served<SqlResponse> {
+    single_result_response(OutcomeKind::Error(SqlError::new(message)))
 }
 
 /// Returns a response with one row and one column.
-fn single_value(column: &str, value: i64) -> Served<SqlResponse> {
+fn single_value_response(column: &str, value: i64) -> Served<SqlResponse> {
     let value = Some(Value::Integer(value));
-    single_result(OutcomeKind::Rows(ResultSet {
+    single_result_response(OutcomeKind::Rows(ResultSet {
         names: vec![column.to_owned()],
         types: vec![String::new()],
         rows: vec![Row {
@@ -576,7 +576,7 @@ fn single_value(column: &str, value: i64) -> Served<SqlResponse> {
     }))
 }
 
-fn single_result(outcome: OutcomeKind) -> Served<SqlResponse> {
+fn single_result_response(outcome: OutcomeKind) -> Served<SqlResponse> {
     local_reply(WriteReply {
         outcomes: vec![StatementResult::new(outcome)],
         ..WriteReply::default()

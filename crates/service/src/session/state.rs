@@ -111,7 +111,7 @@ impl SessionState {
         self.find_savepoint(name) == Some(0)
     }
 
-    pub(super) fn has_room_for_savepoint(&self, name: &str) -> bool {
+    pub(super) fn can_add_savepoint(&self, name: &str) -> bool {
         self.encoded_len() + name.len() <= ENCODED_BYTES_MAX
     }
 

@@ -317,7 +317,7 @@ fn verification_detects_inconsistent_index() {
 
 /// Creates a database with virtual tables, and returns its verification results from before and after running
 /// `corrupt_sql`. That SQL modifies a shadow table directly, to simulate a page that was written to the wrong location.
-fn verify_before_and_after(corrupt_sql: &str) -> (VerificationResult, VerificationResult) {
+fn verify_before_and_after_corruption(corrupt_sql: &str) -> (VerificationResult, VerificationResult) {
     let fixture = Fixture::new(
         "CREATE VIRTUAL TABLE box USING rtree(id, low, high); INSERT INTO box VALUES(1, 2, 3);
          CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('some words')",
@@ -331,7 +331,7 @@ fn verify_before_and_after(corrupt_sql: &str) -> (VerificationResult, Verificati
 
 #[test]
 fn malformed_shadow_table_is_corruption() {
-    let (intact, corrupt) = verify_before_and_after("UPDATE box_node SET data=x'00'");
+    let (intact, corrupt) = verify_before_and_after_corruption("UPDATE box_node SET data=x'00'");
     assert_eq!(intact.integrity, IntegrityStatus::Intact);
     assert!(
         matches!(corrupt.integrity, IntegrityStatus::Corrupt(_)),
@@ -343,7 +343,7 @@ fn malformed_shadow_table_is_corruption() {
 
 #[test]
 fn content_is_hashed_even_if_integrity_check_fails() {
-    let (intact, corrupt) = verify_before_and_after("UPDATE f_config SET v=99 WHERE k='version'");
+    let (intact, corrupt) = verify_before_and_after_corruption("UPDATE f_config SET v=99 WHERE k='version'");
     assert!(
         matches!(corrupt.integrity, IntegrityStatus::Unknown(_)),
         "{:?}",

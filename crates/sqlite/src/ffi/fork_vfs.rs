@@ -89,8 +89,8 @@ static DATABASE_METHODS: sqlite3_io_methods = sqlite3_io_methods {
     xFileControl: Some(file_control),
     xSectorSize: Some(sector_size),
     xDeviceCharacteristics: Some(device_characteristics),
-    xShmMap: Some(map_index),
-    xShmLock: Some(lock_index),
+    xShmMap: Some(map_wal_index),
+    xShmLock: Some(lock_wal_index),
     xShmBarrier: Some(barrier),
     xShmUnmap: Some(do_nothing),
     xFetch: None,
@@ -350,7 +350,7 @@ unsafe extern "C" fn device_characteristics(_: *mut sqlite3_file) -> c_int {
     ffi::SQLITE_IOCAP_POWERSAFE_OVERWRITE
 }
 
-unsafe extern "C" fn map_index(
+unsafe extern "C" fn map_wal_index(
     file: *mut sqlite3_file,
     region: c_int,
     _: c_int,
@@ -371,7 +371,7 @@ unsafe extern "C" fn map_index(
     ffi::SQLITE_OK
 }
 
-unsafe extern "C" fn lock_index(_: *mut sqlite3_file, _: c_int, _: c_int, _: c_int) -> c_int {
+unsafe extern "C" fn lock_wal_index(_: *mut sqlite3_file, _: c_int, _: c_int, _: c_int) -> c_int {
     ffi::SQLITE_OK
 }
 

@@ -492,12 +492,12 @@ impl<'a> Execution<'a> {
 
     /// Resets the VM step counter, so that the progress handler fires at the same points as for a newly prepared
     /// statement.
-    pub fn reset_steps(&mut self) {
+    pub fn reset_step_count(&mut self) {
         // SAFETY: the statement is alive.
         unsafe { ffi::sqlite3_stmt_status(self.raw.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 1) };
     }
 
-    /// Returns the number of VM steps since [`Self::reset_steps`].
+    /// Returns the number of VM steps since [`Self::reset_step_count`].
     pub fn steps(&self) -> u32 {
         // SAFETY: the statement is alive.
         let steps = unsafe { ffi::sqlite3_stmt_status(self.raw.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 0) };

@@ -16,7 +16,7 @@ use rusqlite::ffi;
 use crate::error::Error;
 use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
 use crate::open;
-use crate::read::inline::{QUANTUM_TIME, has_only_bounded_steps};
+use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
 use crate::write::transaction::ForkStatementResult;
 
@@ -93,7 +93,7 @@ impl ForkConnection {
         if !self.cached_connection.has_cached_user_statement(sql) {
             return;
         }
-        let measured = match elapsed <= QUANTUM_TIME {
+        let measured = match elapsed <= INLINE_TIME_LIMIT {
             true => CostProfile::Short,
             false => CostProfile::Long,
         };

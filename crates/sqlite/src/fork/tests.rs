@@ -40,10 +40,10 @@ struct TestClient {
 
 impl TestDatabase {
     fn new() -> Self {
-        Self::with_open_max(64)
+        Self::with_fork_limit(64)
     }
 
-    fn with_open_max(open_max: usize) -> Self {
+    fn with_fork_limit(open_max: usize) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
         let options = DatabaseOptions::default();
@@ -247,7 +247,7 @@ fn transaction_writes_take_effect_only_at_commit() {
 }
 
 #[test]
-fn stale_read_causes_a_conflict_without_effects() {
+fn commit_conflicts_and_changes_nothing_if_a_read_row_was_modified() {
     let mut database = TestDatabase::new();
     database.apply_write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
     database.apply_write("INSERT INTO account VALUES(1, 100), (2, 0)");
@@ -409,7 +409,7 @@ fn pool_closes_unused_connections_but_keeps_a_spare() {
 
 #[test]
 fn transaction_spills_to_disk_and_open_forks_are_limited() {
-    let mut database = TestDatabase::with_open_max(2);
+    let mut database = TestDatabase::with_fork_limit(2);
     database.apply_write("CREATE TABLE t(a)");
     let (mut client, other) = (database.begin_transaction(), database.begin_transaction());
     assert!(

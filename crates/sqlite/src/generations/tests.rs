@@ -54,7 +54,7 @@ fn new_store_creates_and_keeps_generation_1() {
 }
 
 #[test]
-fn old_generation_is_deleted_with_its_last_handle() {
+fn old_generation_is_deleted_when_its_last_handle_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let mut generations = GenerationStore::open(dir.path()).unwrap();
     fs::write(generations.current().database(), "one").unwrap();

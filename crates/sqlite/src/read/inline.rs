@@ -37,14 +37,14 @@ mod tests;
 
 /// Number of progress handler calls after which an inline query is interrupted. This allows 1,500 to 2,000 VM steps,
 /// which take tens of microseconds if the pages are cached.
-const QUANTUM_PROGRESS_CALLS: u32 = 4;
+const INLINE_PROGRESS_CALLS_MAX: u32 = 4;
 
 /// Time limit for an inline query. A query that has to read pages from disk can reach this limit before the step limit.
-pub(crate) const QUANTUM_TIME: Duration = Duration::from_millis(1);
+pub(crate) const INLINE_TIME_LIMIT: Duration = Duration::from_millis(1);
 
 /// Maximum number of VM steps that a statement may take and still be profiled as short. This is half of the step limit
 /// for an inline query, so that the next run is likely to stay within that limit.
-const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as u32 / 2;
+const SHORT_STEPS_MAX: u32 = INLINE_PROGRESS_CALLS_MAX * STEPS_PER_PROGRESS_CALL as u32 / 2;
 
 /// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which
 /// happens before the first statement runs.
@@ -106,8 +106,8 @@ impl Reader {
             deadline: options.deadline,
             age_limit: None,
             quantum: Some(StepQuantum {
-                progress_calls: QUANTUM_PROGRESS_CALLS,
-                time_budget: QUANTUM_TIME,
+                progress_calls: INLINE_PROGRESS_CALLS_MAX,
+                time_budget: INLINE_TIME_LIMIT,
                 expires_at: None,
             }),
         });

@@ -139,15 +139,15 @@ impl QueryMonitor {
     /// Returns the limit that has been exceeded, if any. Once a limit is exceeded, every call returns that limit until
     /// the next [`Self::set_limits`].
     pub(crate) fn check(&self) -> Option<InterruptReason> {
-        self.check_with(&*self.clock)
+        self.check_with_clock(&*self.clock)
     }
 
     /// Like [`Self::check`], but uses `now` instead of reading the clock.
     pub(super) fn check_at(&self, now: Instant) -> Option<InterruptReason> {
-        self.check_with(&|| now)
+        self.check_with_clock(&|| now)
     }
 
-    fn check_with(&self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
+    fn check_with_clock(&self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
         let mut state = self.state.lock();
         if state.reason.is_none() {
             state.reason = state.query_limits.find_exceeded_limit(clock);

@@ -418,7 +418,7 @@ impl Reader {
         }
         let (first, tail) = self.prepare_next(&statement.sql)?;
         let Some(first) = first else {
-            return check_sink(sink.columns(&Columns::default()));
+            return stop_if_sink_closed(sink.columns(&Columns::default()));
         };
         if tail.is_empty() || options.first_only {
             return self.stream_rows(first, &mut bindings, options, sink);
@@ -476,20 +476,20 @@ impl Reader {
     ) -> Result<(), StopReason> {
         let reprepare_count = ready.statement.reprepare_count();
         let mut execution = ready.statement.begin();
-        execution.reset_steps();
+        execution.reset_step_count();
         let mut step = match bindings.bind(&mut execution) {
             Ok(()) if ready.is_write => Err(StopReason::Rejected(write_in_query_error())),
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
-        check_sink(if options.qualify_columns {
+        stop_if_sink_closed(if options.qualify_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
             sink.columns(&execution.columns())
         })?;
         let mut row_count = 0_u64;
         while step? == StepStatus::Row {
-            check_sink(sink.row(execution.row()?))?;
+            stop_if_sink_closed(sink.row(execution.row()?))?;
             row_count += 1;
             step = execution.step().map_err(StopReason::from);
             // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
@@ -635,7 +635,7 @@ fn write_in_query_error() -> SqlError {
 }
 
 /// Converts a `Break` from the sink into [`StopReason::SinkClosed`].
-fn check_sink(flow: ControlFlow<()>) -> Result<(), StopReason> {
+fn stop_if_sink_closed(flow: ControlFlow<()>) -> Result<(), StopReason> {
     match flow {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(()) => Err(StopReason::SinkClosed),

@@ -219,7 +219,7 @@ fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connect
     let memory_scope = accounting::MemoryScope::for_read();
     let connection = open::open_private(path, options).map_err(|error| match accounting::take_memory_error() {
         Some(_) => Error::InvalidDatabase("the file's schema needs more memory than this node has left".to_owned()),
-        None => classify_if_sqlite(error),
+        None => classify_if_sqlite_error(error),
     })?;
     drop(memory_scope);
     let size = complexity::check_schema_size(&connection).map_err(classify_error)?;
@@ -261,7 +261,7 @@ pub(crate) fn adopt(
     set_journal_mode(path, JournalMode::Wal)?;
     let connection = open::open_private(path, options)?;
     open::set_pragma(&connection, "wal_autocheckpoint", "0")?;
-    strip::drop_internal_tables(&connection).map_err(classify_if_sqlite)?;
+    strip::drop_internal_tables(&connection).map_err(classify_if_sqlite_error)?;
     system_tables::create(&connection, state)?;
     if let Some(current) = current {
         copy_preserved_tables(current, &connection)?;
@@ -381,7 +381,7 @@ fn classify_error(error: rusqlite::Error) -> Error {
 }
 
 /// Applies [`classify_error`] to errors that come from SQLite, and returns other errors unchanged.
-fn classify_if_sqlite(error: Error) -> Error {
+fn classify_if_sqlite_error(error: Error) -> Error {
     match error {
         Error::Sqlite { source, .. } => classify_error(source),
         other => other,

@@ -82,7 +82,7 @@ impl<'q> AlterColumn<'q> {
     pub(crate) const FLAGS: StatementFlags = StatementFlags::SCHEMA
         .union(StatementFlags::ALTER_TABLE)
         .union(StatementFlags::ADDS_FOREIGN_KEY)
-        .union(StatementFlags::UNSPLITTABLE_DDL);
+        .union(StatementFlags::MAY_REWRITE_ROWS);
 
     /// Parses the first statement of `text`, and also returns the remaining SQL. Returns `None` unless the statement is
     /// ALTER COLUMN.
@@ -139,7 +139,7 @@ impl<'q> AlterColumn<'q> {
             _ => return Err(SqlError::new(UNSUPPORTED_COLUMN_MESSAGE).into()),
         }
         let before = table.read_column(self.column)?;
-        table.set_sql(&text)?;
+        table.set_schema_sql(&text)?;
         let after = table.read_column(self.column)?;
         let column = quote_identifier(self.column);
         // A row that was written before ADD COLUMN stores no value for the column, so SQLite returns the column's
@@ -153,17 +153,17 @@ impl<'q> AlterColumn<'q> {
                 ..*self
             };
             let (_, probe) = probe.replace_definition(&table.original_sql).map_err(SqlError::new)?;
-            table.set_sql(&probe)?;
+            table.set_schema_sql(&probe)?;
             // For a WITHOUT ROWID table, SQLite may use an index despite NOT INDEXED. An index stores actual values
             // instead of defaults, so the scan would never see the sentinel. For such a table, assume that some rows
             // were written before the column was added.
             let has_older_rows =
                 table.is_without_rowid() || table.has_matching_row(&format!("{column} IS {SENTINEL_DEFAULT}"))?;
             if has_older_rows {
-                table.set_sql(&table.original_sql)?;
+                table.set_schema_sql(&table.original_sql)?;
                 table.rewrite_column(&column, "1")?;
             }
-            table.set_sql(&text)?;
+            table.set_schema_sql(&text)?;
         }
         let old = self.definition_range(&table.original_sql).map_err(SqlError::new)?;
         let collation_changed = parse_collation(&table.original_sql[old]) != parse_collation(self.definition);
@@ -295,7 +295,7 @@ impl<'e, 'c> Table<'e, 'c> {
             return Err(SqlError::new(TEMP_TABLE_MESSAGE).into());
         }
         let mut found = None;
-        engine.with_internal("read the schema", |connection| {
+        engine.run_internal_operation("read the schema", |connection| {
             connection.for_each_row(SELECT_TABLE_SQL, &[CellRef::Text(name.as_bytes())], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     found = Some((name.to_vec(), String::from_utf8_lossy(sql).into_owned()));
@@ -314,7 +314,7 @@ impl<'e, 'c> Table<'e, 'c> {
     }
 
     /// Replaces the table's SQL in `sqlite_schema` and reloads the schema.
-    fn set_sql(&self, text: &str) -> Result<(), Error> {
+    fn set_schema_sql(&self, text: &str) -> Result<(), Error> {
         self.engine.set_schema_writable(true)?;
         let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(text.as_bytes())];
         let set = self.engine.run_internal_with_values(UPDATE_TABLE_SQL, &values);
@@ -327,7 +327,7 @@ impl<'e, 'c> Table<'e, 'c> {
     fn read_column(&self, name: &str) -> Result<Column, AlterError> {
         let mut column = None;
         let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(name.as_bytes())];
-        self.engine.with_internal("read the column", |connection| {
+        self.engine.run_internal_operation("read the column", |connection| {
             connection.for_each_row(SELECT_COLUMN_PROPERTIES, &values, |row| {
                 if let [
                     CellRef::Text(declared_type),
@@ -390,7 +390,7 @@ impl<'e, 'c> Table<'e, 'c> {
     /// Any other problem that the check reports means that this node's database is corrupt.
     fn validate_rows(&self) -> Result<(), AlterError> {
         let mut violation = None;
-        self.engine.with_internal("check the rows", |connection| {
+        self.engine.run_internal_operation("check the rows", |connection| {
             connection.for_each_row(SELECT_FIRST_VIOLATION, &[CellRef::Text(&self.unquoted_name)], |row| {
                 if let [CellRef::Text(text)] = row {
                     violation = Some(String::from_utf8_lossy(text).into_owned());

@@ -78,7 +78,7 @@ pub(super) fn authorize_opened_tables(
         context.add_flags(StatementFlags::NODE_LOCAL);
         // VACUUM and schema statements such as DROP read `sqlite_schema.rootpage` internally. That is allowed, because
         // they cannot store the value in a user's table.
-        if is_write && !context.has_flags(StatementFlags::UNSPLITTABLE_DDL) && !context.is_vacuuming.load(Relaxed) {
+        if is_write && !context.has_flags(StatementFlags::MAY_REWRITE_ROWS) && !context.is_vacuuming.load(Relaxed) {
             return Err(ROOT_PAGE_MESSAGE);
         }
     }
@@ -101,7 +101,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
     let is_vacuuming = context.is_vacuuming.load(Relaxed);
     check_application_tables(context, &request.action, is_vacuuming)?;
     if let Some(flags) = authorize_schema_change(request)? {
-        if !is_vacuuming && created_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
+        if !is_vacuuming && created_object_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
             return Err(RESERVED_NAME_MESSAGE);
         }
         context.add_flags(flags);
@@ -140,7 +140,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
 /// Authorizes an action that changes the schema, and returns its flags. Returns `None` for DROP TABLE, which
 /// [`authorize_drop_table`] handles, and for actions that do not change the schema.
 fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<StatementFlags>, &'static str> {
-    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS);
     let is_temp = match request.action {
         // For DROP COLUMN, SQLite puts the column name in `request.database_name`, so take the database name from the
         // action instead.
@@ -188,7 +188,7 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
 }
 
 /// Returns the name of the table, view or index that an action creates. These objects share one namespace.
-fn created_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
+fn created_object_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     match *action {
         AuthAction::CreateTable { table_name: name }
         | AuthAction::CreateTempTable { table_name: name }
@@ -276,7 +276,7 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// Authorizes DROP TABLE. Some tools drop every table they find, so dropping a system table or `sqlite_sequence` is a
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
-    context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL));
+    context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS));
     if identifier::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::row_changes::is_captured_table;
 use crate::write::context::StatementFlags;
 use crate::write::engine::{Engine, TableDefinitions};
-use crate::write::execute::StatementTraits;
+use crate::write::execute::StatementInfo;
 
 #[cfg(test)]
 mod tests;
@@ -57,7 +57,7 @@ impl Engine<'_> {
     ///
     /// Returns the saved state if the statement's effect on the schema must be inspected afterward, because the
     /// statement is captured or is an ALTER TABLE. Returns `None` otherwise.
-    pub(super) fn begin_schema_change(&self, info: StatementTraits, sql: &str) -> Result<Option<SchemaChange>, Error> {
+    pub(super) fn begin_schema_change(&self, info: StatementInfo, sql: &str) -> Result<Option<SchemaChange>, Error> {
         let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
         // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
         let is_captured =
@@ -129,7 +129,7 @@ impl Engine<'_> {
         // The new table's rowids count up from 1. Compute them instead of selecting `rowid`, which a column with that
         // name would shadow.
         let mut new_row_id = 0;
-        self.with_internal("read the table created by CREATE TABLE AS", |cached_connection| {
+        self.run_internal_operation("read the table created by CREATE TABLE AS", |cached_connection| {
             cached_connection.for_each_row(&rows, &[], |row| {
                 new_row_id += 1;
                 let change = ChangeRef {
@@ -172,7 +172,7 @@ impl Engine<'_> {
 
     fn read_column_names(&self, table: &[u8]) -> Result<(), Error> {
         let mut columns = Vec::new();
-        self.with_internal("read the columns of a table", |cached_connection| {
+        self.run_internal_operation("read the columns of a table", |cached_connection| {
             cached_connection.for_each_row(SELECT_STORED_COLUMNS, &[CellRef::Text(table)], |row| {
                 if let [CellRef::Text(name)] = row {
                     columns.push(String::from_utf8_lossy(name).into_owned());

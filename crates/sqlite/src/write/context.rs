@@ -147,7 +147,7 @@ impl StatementFlags {
     /// The statement is a schema change other than CREATE TABLE, or is ANALYZE or REINDEX. Such a statement may
     /// rewrite existing rows, so the length limit for values does not apply. CREATE TABLE is excluded because `CREATE
     /// TABLE … AS` runs an arbitrary query.
-    pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
+    pub(crate) const MAY_REWRITE_ROWS: Self = Self(1 << 7);
     /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
     pub(crate) const PRAGMA: Self = Self(1 << 8);
     /// The statement computes an FTS5 rank.

@@ -136,14 +136,14 @@ impl<'a> Engine<'a> {
     ///
     /// # Errors
     ///
-    /// Any failure is a node failure; see [`Self::with_internal`].
+    /// Any failure is a node failure; see [`Self::run_internal_operation`].
     pub(crate) fn run_internal(&self, sql: &'static str) -> Result<(), Error> {
         self.run_internal_with_values(sql, &[])
     }
 
     /// Like [`Self::run_internal`], but binds `values` to the statement's parameters.
     pub(crate) fn run_internal_with_values(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
-        self.with_internal(format_args!("run `{sql}`"), |cached_connection| {
+        self.run_internal_operation(format_args!("run `{sql}`"), |cached_connection| {
             cached_connection.run_statement(sql, values)
         })
     }
@@ -187,7 +187,7 @@ impl<'a> Engine<'a> {
     /// Increments the schema version, so that other connections reload the schema and the planner's statistics.
     pub(crate) fn increment_schema_version(&self) -> Result<(), Error> {
         self.set_schema_writable(true)?;
-        let result = self.with_internal("increment the schema version", |cached_connection| {
+        let result = self.run_internal_operation("increment the schema version", |cached_connection| {
             // The version is a 32-bit integer that can wrap around.
             let next = cached_connection.schema_version()?.wrapping_add(1);
             let sql = format!("PRAGMA schema_version={next}");
@@ -203,7 +203,7 @@ impl<'a> Engine<'a> {
             false => "SELECT name, sql FROM sqlite_schema WHERE type='table'",
         };
         let mut tables = TableDefinitions::new();
-        self.with_internal("read the schema", |cached_connection| {
+        self.run_internal_operation("read the schema", |cached_connection| {
             cached_connection.for_each_row(sql, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -227,7 +227,7 @@ impl<'a> Engine<'a> {
         if !self.has_temp_database() {
             return Ok(());
         }
-        self.with_internal("discard the TEMP tables", |_| {
+        self.run_internal_operation("discard the TEMP tables", |_| {
             // SQLite closes the TEMP database whenever this setting changes.
             let sql = "PRAGMA temp_store=FILE; PRAGMA temp_store=DEFAULT";
             self.connection().execute_batch(sql).map_err(to_sql_error)
@@ -242,7 +242,7 @@ impl<'a> Engine<'a> {
     ///
     /// Returns the disk or memory failure that the VFS or the allocator recorded, if any. Otherwise returns
     /// [`Error::CorruptDatabase`] if the database is corrupt, or [`Error::NodeFailure`].
-    pub(crate) fn with_internal<T>(
+    pub(crate) fn run_internal_operation<T>(
         &self,
         what: impl std::fmt::Display,
         operation: impl FnOnce(&CachedConnection) -> Result<T, SqlError>,
@@ -321,7 +321,7 @@ impl<'a> Engine<'a> {
         let mut uses_like = false;
         let temp_query = self.has_temp_database().then_some(SELECT_TEMP_DEFINITIONS_WITH_LIKE);
         for query in temp_query.into_iter().chain([SELECT_DEFINITIONS_WITH_LIKE]) {
-            self.with_internal("read the schema", |cached_connection| {
+            self.run_internal_operation("read the schema", |cached_connection| {
                 cached_connection.for_each_row(query, &[], |row| {
                     if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
                         let definition = String::from_utf8_lossy(definition);
@@ -381,12 +381,14 @@ impl<'a> Engine<'a> {
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.callbacks.row_changes.invalidate_columns();
-        *self.context.protected_tables.lock() = self.with_internal("read the schema", |cached_connection| {
-            let is_protected = |name: &str| identifier::is_system_table(name) || identifier::is_application_table(name);
-            TableNames::load(cached_connection, is_protected, &MODULE_PRAGMA_TABLES)
-        })?;
+        *self.context.protected_tables.lock() =
+            self.run_internal_operation("read the schema", |cached_connection| {
+                let is_protected =
+                    |name: &str| identifier::is_system_table(name) || identifier::is_application_table(name);
+                TableNames::load(cached_connection, is_protected, &MODULE_PRAGMA_TABLES)
+            })?;
         let mut found = VirtualTables::default();
-        self.with_internal("read the schema", |cached_connection| {
+        self.run_internal_operation("read the schema", |cached_connection| {
             cached_connection.for_each_row(SELECT_VIRTUAL_TABLES, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -400,7 +402,7 @@ impl<'a> Engine<'a> {
             .has_fts3_or_fts4_tables
             .store(needs_own_transaction, Relaxed);
         let mut has_deferred_foreign_keys = false;
-        self.with_internal("read the foreign keys", |cached_connection| {
+        self.run_internal_operation("read the foreign keys", |cached_connection| {
             cached_connection.for_each_row(SELECT_DEFERRED_FOREIGN_KEY, &[], |_| has_deferred_foreign_keys = true)
         })?;
         self.context
@@ -417,7 +419,7 @@ impl<'a> Engine<'a> {
             }
         });
         if !found.definitions.is_empty() {
-            self.with_internal("read the names of tables", |cached_connection| {
+            self.run_internal_operation("read the names of tables", |cached_connection| {
                 cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         let name = String::from_utf8_lossy(name);
@@ -433,7 +435,7 @@ impl<'a> Engine<'a> {
         }
         if !found.shadow_candidates.is_empty() {
             // This query expands every view in the schema and can take 100 ms, so it runs only when needed.
-            self.with_internal("read the shadow tables", |cached_connection| {
+            self.run_internal_operation("read the shadow tables", |cached_connection| {
                 cached_connection.for_each_row(SELECT_SHADOW_TABLES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         found.shadow_tables.insert(String::from_utf8_lossy(name).into_owned());
@@ -449,7 +451,7 @@ impl<'a> Engine<'a> {
     /// Quorlite from deleting rows in the referenced table.
     pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
         let mut found = false;
-        self.with_internal("read the foreign keys", |cached_connection| {
+        self.run_internal_operation("read the foreign keys", |cached_connection| {
             cached_connection.for_each_row(SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
         })?;
         Ok(found)
@@ -469,7 +471,7 @@ impl<'a> Engine<'a> {
         ) {
             return Ok(None);
         }
-        self.with_internal("check the schema", |cached_connection| {
+        self.run_internal_operation("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
             if let Err(message) = complexity::check_schema_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));

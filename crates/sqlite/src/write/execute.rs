@@ -149,7 +149,7 @@ pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
 
 /// What is known about a statement before it runs.
 #[derive(Clone, Copy)]
-pub(super) struct StatementTraits {
+pub(super) struct StatementInfo {
     pub(super) flags: StatementFlags,
     pub(super) is_explain: bool,
     /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
@@ -158,7 +158,7 @@ pub(super) struct StatementTraits {
     pub(super) has_more: bool,
 }
 
-impl StatementTraits {
+impl StatementInfo {
     /// Returns whether the statement's result can differ between nodes. A schema change does not count. DROP TABLE, for
     /// example, reads root page numbers internally but does not return them to the client.
     pub(super) fn is_node_local(self) -> bool {
@@ -176,17 +176,14 @@ pub(super) trait StatementScope {
 
     /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
     /// is not called.
-    fn begin_statement(
-        &mut self,
-        executor: &EntryExecutor<'_>,
-        info: StatementTraits,
-    ) -> Result<Option<SqlError>, Error>;
+    fn begin_statement(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo)
+    -> Result<Option<SqlError>, Error>;
 
     /// Called after a statement has run. Returns the statement's final result.
     fn end_statement(
         &mut self,
         _executor: &EntryExecutor<'_>,
-        _info: StatementTraits,
+        _info: StatementInfo,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
         Ok(outcome)
@@ -214,7 +211,7 @@ impl StatementScope for UnitSavepoint {
     fn begin_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementTraits,
+        info: StatementInfo,
     ) -> Result<Option<SqlError>, Error> {
         self.flags = self.flags.union(info.flags);
         self.is_multi_statement |= info.has_more;
@@ -553,17 +550,17 @@ impl<'a> EntryExecutor<'a> {
             Err(_) => self.validate_partial_write(in_savepoint),
         };
         // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes. A
-        // failed statement may also have left rows behind; see `keeps_changes`. Without a savepoint, the only way to
+        // failed statement may also have left rows behind; see `should_keep_changes`. Without a savepoint, the only way to
         // revert them is to roll back the batch and retry.
-        let keeps_changes = self.keeps_changes(&result, savepoint.flags);
+        let should_keep_changes = self.should_keep_changes(&result, savepoint.flags);
         let is_dml = savepoint.flags.has(StatementFlags::DML) && !savepoint.flags.has(StatementFlags::SCHEMA);
         let has_no_savepoint =
             self.savepoint_policy == SavepointPolicy::AsNeeded && !in_savepoint && !savepoint.is_open;
-        if has_no_savepoint && (violation.is_some() || self.reply_truncated || is_dml && !keeps_changes) {
+        if has_no_savepoint && (violation.is_some() || self.reply_truncated || is_dml && !should_keep_changes) {
             return Ok(UnitOutcome::NeedsSavepoints);
         }
         if savepoint.is_open {
-            if !keeps_changes || result.is_err() && savepoint.is_multi_statement || violation.is_some() {
+            if !should_keep_changes || result.is_err() && savepoint.is_multi_statement || violation.is_some() {
                 self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
@@ -606,7 +603,7 @@ impl<'a> EntryExecutor<'a> {
     /// Any other error requires a rollback to a savepoint. Inside a transaction, SQLite can roll back a single
     /// statement only if it expected that the statement might fail. It does not expect an error from `json_each`, for
     /// example, or a wrong type in a STRICT table.
-    pub(super) fn keeps_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
+    pub(super) fn should_keep_changes(&self, outcome: &StatementOutcome, flags: StatementFlags) -> bool {
         let may_keep_rows = |failure: &StatementFailure| {
             let error = &failure.error;
             error.primary_code() == SQLITE_CONSTRAINT

@@ -90,7 +90,7 @@ pub(crate) struct ScriptRun<'a> {
 /// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
 type DumpStepResult = Result<Result<(), SqlError>, Error>;
 
-fn abort_with(message: &str) -> DumpStepResult {
+fn abort_dump(message: &str) -> DumpStepResult {
     Ok(Err(SqlError::new(message)))
 }
 
@@ -117,7 +117,7 @@ impl<'a> ScriptRun<'a> {
         self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
         let mut has_application_tables = false;
         self.engine
-            .with_internal("check for application tables", |cached_connection| {
+            .run_internal_operation("check for application tables", |cached_connection| {
                 cached_connection.for_each_row(SELECT_APPLICATION_TABLE, &[], |_| has_application_tables = true)
             })?;
         self.allows_application_tables = !has_application_tables;
@@ -152,7 +152,7 @@ impl<'a> ScriptRun<'a> {
         let mut parser = DumpParser::new(text, statement_bytes_max);
         loop {
             let sql = match parser.next_statement() {
-                Ok(Some(sql)) if sql.trim() == CORRUPT_DUMP_MARKER => return abort_with(CORRUPT_DUMP_MESSAGE),
+                Ok(Some(sql)) if sql.trim() == CORRUPT_DUMP_MARKER => return abort_dump(CORRUPT_DUMP_MESSAGE),
                 Ok(Some(sql)) => sql,
                 Ok(None) => break,
                 Err(read_error) => {
@@ -180,7 +180,7 @@ impl<'a> ScriptRun<'a> {
             }
         }
         if self.is_in_transaction {
-            return abort_with(TRUNCATED_DUMP_MESSAGE);
+            return abort_dump(TRUNCATED_DUMP_MESSAGE);
         }
         self.restore_virtual_tables()
     }
@@ -211,7 +211,7 @@ impl<'a> ScriptRun<'a> {
         let effect = executor.effect_hash.finish();
         let outcome = match unit {
             UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),
-            UnitOutcome::NeedsSavepoints => return abort_with(""),
+            UnitOutcome::NeedsSavepoints => return abort_dump(""),
             UnitOutcome::Done | UnitOutcome::Failed => executor.outcomes.pop(),
         };
         if let Some(error) = outcome.as_ref().and_then(StatementResult::error) {
@@ -231,7 +231,7 @@ impl<'a> ScriptRun<'a> {
                 return self.restore_virtual_tables();
             }
             DumpDirective::StorageOnly => {}
-            DumpDirective::SchemaRow(_) if !self.is_schema_writable => return abort_with(SCHEMA_NOT_WRITABLE_MESSAGE),
+            DumpDirective::SchemaRow(_) if !self.is_schema_writable => return abort_dump(SCHEMA_NOT_WRITABLE_MESSAGE),
             DumpDirective::SchemaRow(values) => return self.queue_schema_row(values),
         }
         Ok(Ok(()))
@@ -248,7 +248,7 @@ impl<'a> ScriptRun<'a> {
         let sql = String::from_utf8_lossy(&row.1).into_owned();
         match self.engine.prepare(&sql) {
             Ok((Some(mut statement), _, tail)) if tail.trim().is_empty() => statement.exclude_from_cache(),
-            Ok(_) => return abort_with(INVALID_SCHEMA_ROW_MESSAGE),
+            Ok(_) => return abort_dump(INVALID_SCHEMA_ROW_MESSAGE),
             Err(error) => return self.classify_failure(error),
         }
         self.pending_virtual_tables.push(row);
@@ -300,7 +300,7 @@ impl<'a> ScriptRun<'a> {
             self.engine.run_internal_with_values(INSERT_SCHEMA_ROW, &values)?;
             if self.engine.total_changes() == before {
                 self.engine.set_schema_writable(false)?;
-                return abort_with(&format!("table {} already exists", String::from_utf8_lossy(name)));
+                return abort_dump(&format!("table {} already exists", String::from_utf8_lossy(name)));
             }
             self.engine
                 .context

@@ -20,7 +20,7 @@ use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::RESERVED_NAME_MESSAGE;
 use crate::write::context::StatementFlags;
 use crate::write::execute::{
-    EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementScope, StatementTraits,
+    EntryExecutor, StatementFailure, StatementInfo, StatementOutcome, StatementOutput, StatementScope,
 };
 
 /// A statement that is ready to run.
@@ -55,7 +55,7 @@ impl<'a> EntryExecutor<'a> {
                 Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
                 Program::AlterColumn(_) => (false, false),
             };
-            let info = StatementTraits {
+            let info = StatementInfo {
                 flags,
                 is_explain,
                 is_read: is_explain || is_readonly,
@@ -93,7 +93,7 @@ impl<'a> EntryExecutor<'a> {
     fn run_program(
         &mut self,
         program: &mut Program<'_, '_>,
-        info: StatementTraits,
+        info: StatementInfo,
         sql: &str,
         bindings: &mut Bindings<'a>,
     ) -> Result<StatementOutcome, Error> {
@@ -115,7 +115,7 @@ impl<'a> EntryExecutor<'a> {
         let schema_change = engine.begin_schema_change(info, sql)?;
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let length_guard = flags
-            .has(StatementFlags::UNSPLITTABLE_DDL)
+            .has(StatementFlags::MAY_REWRITE_ROWS)
             .then(|| engine.allow_long_values());
         let length_guard = length_guard.transpose()?;
         let mut outcome = match program {

@@ -260,9 +260,10 @@ impl DatabaseWriter {
         if !self.is_large_transaction() {
             return Ok(());
         }
-        self.engine().with_internal("write to the WAL", |cached_connection| {
-            cached_connection.connection().cache_flush().map_err(to_sql_error)
-        })
+        self.engine()
+            .run_internal_operation("write to the WAL", |cached_connection| {
+                cached_connection.connection().cache_flush().map_err(to_sql_error)
+            })
     }
 
     /// Resets this thread's disk state, i.e. any recorded failure and the byte count for free space checks. Call this
@@ -278,7 +279,7 @@ impl DatabaseWriter {
         disk::clear_failure();
         let pages = self
             .engine()
-            .with_internal("measure the database", |cached_connection| {
+            .run_internal_operation("measure the database", |cached_connection| {
                 let connection = cached_connection.connection();
                 let count = |name| {
                     connection
@@ -407,15 +408,15 @@ impl DatabaseWriter {
     /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
     /// roll back.
     pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
-        self.commit_with(|_| {})
+        self.commit_with_callback(|_| {})
     }
 
     /// Like [`Self::commit`], but calls `before_commit` after the transaction's last row change and before the commit
     /// takes effect. This is the earliest time at which [`Self::take_changes`] is complete, because a virtual table can
     /// write during COMMIT, e.g. for an FTS4 `automerge`. `before_commit` must not run SQL.
-    pub fn commit_with(&mut self, before_commit: impl FnOnce(&Self)) -> Result<Result<(), SqlError>, Error> {
+    pub fn commit_with_callback(&mut self, before_commit: impl FnOnce(&Self)) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
-        engine.with_internal("write sqlite_quorlite", |cached_connection| {
+        engine.run_internal_operation("write sqlite_quorlite", |cached_connection| {
             system_tables::write_state(cached_connection, &self.state)
         })?;
         engine.cache_shadow_table_columns()?;
@@ -523,10 +524,10 @@ impl DatabaseWriter {
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
     /// against power loss, because SQLite fsyncs the new WAL header first.
-    pub fn limit_wal_file(&self, frames: u32) -> Result<(), Error> {
+    pub fn set_wal_size_limit(&self, frames: u32) -> Result<(), Error> {
         let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
         self.engine()
-            .with_internal("limit the size of the WAL", |cached_connection| {
+            .run_internal_operation("limit the size of the WAL", |cached_connection| {
                 let connection = cached_connection.connection();
                 Ok(open::set_pragma(connection, "journal_size_limit", &bytes.to_string()))
             })?
@@ -542,7 +543,7 @@ impl DatabaseWriter {
         };
         let committed = self.begin().and_then(|()| {
             self.engine()
-                .with_internal("write sqlite_quorlite", |cached_connection| {
+                .run_internal_operation("write sqlite_quorlite", |cached_connection| {
                     system_tables::write_state(cached_connection, &different)
                 })?;
             self.commit()
@@ -590,7 +591,7 @@ impl DatabaseWriter {
         on_row: impl FnMut(&[CellRef<'_>]),
     ) -> Result<(), Error> {
         self.engine()
-            .with_internal(format_args!("run `{sql}`"), |cached_connection| {
+            .run_internal_operation(format_args!("run `{sql}`"), |cached_connection| {
                 cached_connection.for_each_row(sql, values, on_row)
             })
     }

@@ -60,9 +60,9 @@ const SEGMENT_FILE_EXTENSION: &str = "changes";
 /// Segment size threshold. Once it is reached, the next batch starts a new segment.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 /// The number of segments into which the size limit and the age limit are divided. For example, a new segment starts
-/// once the active segment reaches `bytes_max / SEGMENTS_MIN` bytes. Only whole segments are deleted, so this number
+/// once the active segment reaches `bytes_max / SEGMENTS_PER_RETENTION_LIMIT` bytes. Only whole segments are deleted, so this number
 /// sets the granularity of retention.
-const SEGMENTS_MIN: u32 = 8;
+const SEGMENTS_PER_RETENTION_LIMIT: u32 = 8;
 /// Size of the write buffer for a batch's changes.
 const BUFFER_BYTES: usize = 1024 * 1024;
 
@@ -83,7 +83,7 @@ impl ChangeLimits {
     fn segment_bytes(&self) -> u64 {
         match self.bytes_max {
             0 => SEGMENT_BYTES,
-            bytes_max => SEGMENT_BYTES.min(bytes_max / u64::from(SEGMENTS_MIN)),
+            bytes_max => SEGMENT_BYTES.min(bytes_max / u64::from(SEGMENTS_PER_RETENTION_LIMIT)),
         }
     }
 }
@@ -304,7 +304,8 @@ impl ChangeLog {
 
     /// Returns the active segment (the segment being appended to) if it has changes and is old enough to be rotated.
     fn segment_to_rotate(&self, now_us: i64) -> Option<Segment> {
-        let span_us = i64::try_from((self.0.limits.age_max / SEGMENTS_MIN).as_micros()).unwrap_or(i64::MAX);
+        let span_us =
+            i64::try_from((self.0.limits.age_max / SEGMENTS_PER_RETENTION_LIMIT).as_micros()).unwrap_or(i64::MAX);
         let last = self.0.segments.lock().back().copied();
         last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
     }
@@ -698,7 +699,7 @@ impl Applier {
     /// before the commit takes effect, and stay invisible to readers until [`Self::publish_changes`].
     pub(super) fn commit_with_changes(&mut self, through: u64) -> Result<Result<(), SqlError>, sqlite::Error> {
         let mut changes = self.changes.take();
-        let committed = self.database_mut().writer.commit_with(|writer| {
+        let committed = self.database_mut().writer.commit_with_callback(|writer| {
             collect_changes(writer, changes.as_mut(), through);
             if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
                 changes.finish_batch(last_committed(writer), through);

@@ -110,19 +110,19 @@ impl Checkpoints {
     /// frames durable.
     pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {
         let is_idle = self.running_backfill.as_ref().is_none_or(JoinHandle::is_finished);
-        is_idle && self.should_attempt(writer.wal_frames())
+        is_idle && self.should_checkpoint(writer.wal_frames())
     }
 
     /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. The backoff after an attempt normally
     /// ends when the WAL has grown further. An oversized WAL that has stopped growing is retried regardless, because
     /// the next write may never come.
-    fn should_attempt(&self, frames: u32) -> bool {
+    fn should_checkpoint(&self, frames: u32) -> bool {
         let has_restarted = frames < self.last_frames;
         (frames >= self.threshold_frames && (has_restarted || frames >= self.retry_at_frames))
-            || (frames > self.file_frames_max() && frames == self.last_frames && self.is_wal_idle)
+            || (frames > self.wal_file_frames_max() && frames == self.last_frames && self.is_wal_idle)
     }
 
-    fn file_frames_max(&self) -> u32 {
+    fn wal_file_frames_max(&self) -> u32 {
         self.threshold_frames.saturating_mul(OVERSIZED_WAL_FACTOR)
     }
 
@@ -159,7 +159,7 @@ impl Checkpoints {
             self.reset();
             self.last_frames = 0;
         }
-        if frames - self.last_frames > self.file_frames_max() {
+        if frames - self.last_frames > self.wal_file_frames_max() {
             // A single large write does not abort interactive transactions. If the WAL was already over the growth
             // limit before this write, abort them, so that they cannot keep a whole series of large writes in the WAL.
             if self.last_frames >= growth_frames_max {
@@ -170,15 +170,18 @@ impl Checkpoints {
             self.reset();
             self.large_write_end_frames = frames;
         }
-        let should_attempt = self.should_attempt(frames);
+        let should_checkpoint = self.should_checkpoint(frames);
         self.is_wal_idle = frames == self.last_frames;
         self.last_frames = frames;
         self.poll_backfill()?;
         let is_backing_off = frames < self.retry_at_frames;
-        if self.running_backfill.is_some() || !should_attempt || (is_backing_off && frames <= self.file_frames_max()) {
+        if self.running_backfill.is_some()
+            || !should_checkpoint
+            || (is_backing_off && frames <= self.wal_file_frames_max())
+        {
             return Ok(());
         }
-        self.release_snapshots();
+        self.close_idle_snapshots();
         let is_growing = !self.is_wal_idle && !is_backing_off;
         if is_growing && frames - self.large_write_end_frames >= growth_frames_max {
             self.abort_forks();
@@ -253,10 +256,11 @@ impl Checkpoints {
 
     fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
         let result = writer.finish_checkpoint()?;
-        self.release_snapshots();
+        self.close_idle_snapshots();
         self.record_backfill(result);
-        writer.limit_wal_file(self.file_frames_max())?;
-        if self.last_frames > self.file_frames_max() && result.is_some_and(|result| !result.is_blocked_by_reader()) {
+        writer.set_wal_size_limit(self.wal_file_frames_max())?;
+        if self.last_frames > self.wal_file_frames_max() && result.is_some_and(|result| !result.is_blocked_by_reader())
+        {
             writer.restart_wal()?;
         }
         // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
@@ -265,7 +269,7 @@ impl Checkpoints {
         Ok(())
     }
 
-    fn release_snapshots(&self) {
+    fn close_idle_snapshots(&self) {
         if let Some(readers) = &self.readers {
             readers.release_idle_snapshots();
         }

@@ -347,7 +347,7 @@ fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
 /// Checks whether the write with the client key `key` at log index `index` should run.
 fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
     let Some(stored) = writer.find_key(&key.key)? else {
-        return Ok(if may_be_evicted(writer, key)? {
+        return Ok(if may_have_been_evicted(writer, key)? {
             reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown")
         } else {
             KeyLookup::New
@@ -432,7 +432,7 @@ fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_ma
 
 /// Returns whether `key`, which is not stored, may have been stored earlier and then evicted. Always false if the write
 /// does not state when it was first sent.
-fn may_be_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
+fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
     if key.since_index == 0 && key.sent_us == 0 {
         return Ok(false);
     }

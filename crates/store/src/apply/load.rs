@@ -174,7 +174,7 @@ impl Applier {
 
     /// Deletes obsolete staging files after the database has been made durable through `index`.
     pub(super) fn remove_obsolete_loads(&mut self, index: u64) -> Result<(), Error> {
-        if self.loads.as_ref().is_none_or(|loads| loads.obsolete.is_empty()) || self.is_load_uncommitted() {
+        if self.loads.as_ref().is_none_or(|loads| loads.obsolete.is_empty()) || self.has_uncommitted_load() {
             return Ok(());
         }
         let known = self.database().writer.loads()?;
@@ -384,7 +384,7 @@ impl Applier {
         // generation.
         drop(previous);
         self.open_database(&current.database(), checkpoints)?;
-        fault!(ForgetKey, self.forget_keys()?);
+        fault!(ForgetKey, self.delete_all_client_keys()?);
         Ok(())
     }
 
@@ -422,7 +422,7 @@ impl Applier {
 
     /// Fault injection for the simulator: deletes all client idempotency keys.
     #[cfg(debug_assertions)]
-    fn forget_keys(&mut self) -> Result<(), Error> {
+    fn delete_all_client_keys(&mut self) -> Result<(), Error> {
         self.begin_transaction()?;
         let open = self.database_mut();
         while let Some(first) = open.writer.first_key()? {

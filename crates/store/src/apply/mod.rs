@@ -286,7 +286,7 @@ impl Applier {
 
     /// Returns whether another program may have written to the database. See
     /// [`DatabaseWriter::was_closed_by_another_program`].
-    pub(crate) fn was_closed_elsewhere(&self) -> bool {
+    pub(crate) fn was_closed_by_another_program(&self) -> bool {
         self.database().writer.was_closed_by_another_program()
     }
 
@@ -386,7 +386,7 @@ impl Applier {
     }
 
     fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        self.settle_open_batch(batch, replies)?;
+        self.commit_or_discard_open_batch(batch, replies)?;
         let mut rest = &batch[replies.len()..];
         let mut bytes = 0;
         while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {

@@ -202,14 +202,14 @@ impl Applier {
 
     /// Returns whether the open batch contains the final entry of a load. The load's staging file is still needed if
     /// the batch is rolled back.
-    pub(super) fn is_load_uncommitted(&self) -> bool {
+    pub(super) fn has_uncommitted_load(&self) -> bool {
         let mut entries = self.open_batch.iter().flat_map(|batch| &batch.entries);
         entries.any(|entry| as_load(entry).is_some())
     }
 
     /// Commits the open batch if the entries in `committed` begin with its entries, and appends their replies to
     /// `replies`. Otherwise rolls the batch back.
-    pub(super) fn settle_open_batch(
+    pub(super) fn commit_or_discard_open_batch(
         &mut self,
         committed: &[Entry],
         replies: &mut Vec<WriteReply>,

@@ -55,7 +55,7 @@ const MAGIC: u64 = u64::from_le_bytes(*b"QUORLAPL");
 const APPLYING_BYTES: usize = 64;
 
 /// Byte offset of the crash flag ([`ApplyingRecord::has_crash_sign`]) in the `applying` file.
-const CRASH_SIGN_OFFSET: u64 = 24;
+const CRASH_FLAG_OFFSET: u64 = 24;
 
 /// Byte offset of the last four fields in the `applying` file, which are rewritten for each batch or request.
 const ACTIVITY_OFFSET: u64 = 32;
@@ -187,7 +187,7 @@ impl CrashGuard {
     /// The exit counts as a crash even if the process then shuts down cleanly.
     pub fn record_crash(&self) {
         let mut state = self.state.lock();
-        state.write(&[1], CRASH_SIGN_OFFSET);
+        state.write(&[1], CRASH_FLAG_OFFSET);
         state.is_exiting = true;
     }
 
@@ -201,7 +201,7 @@ impl CrashGuard {
         let file = File::options()
             .write(true)
             .open(dir.join(LOG_DIR).join(APPLYING_FILE))?;
-        sqlite::mark_file_on_fatal_signal(file, CRASH_SIGN_OFFSET)
+        sqlite::mark_file_on_fatal_signal(file, CRASH_FLAG_OFFSET)
     }
 
     /// Checks whether the previous process in `dir` crashed while it was executing SQL, and starts recording for this

@@ -83,7 +83,7 @@ impl Node {
                 entries,
                 contiguous_after: 0,
                 clock_regressions: Vec::new(),
-                release: release_name(),
+                release: release_versions(),
                 content_hashes: content_hashes
                     .map(|state_hash| VerifiedContent {
                         index: state_hash.index,
@@ -191,7 +191,7 @@ pub struct ArchiveSegment {
     /// The log index from which the log archive has no gaps up to the end of this segment. Set by the archiver.
     #[prost(uint64, tag = "5")]
     pub contiguous_after: u64,
-    /// The Quorlite and SQLite versions that applied the entries; see [`release_name`]. Replaying the entries with a
+    /// The Quorlite and SQLite versions that applied the entries; see [`release_versions`]. Replaying the entries with a
     /// different release may produce different content.
     #[prost(string, tag = "6")]
     pub release: String,
@@ -437,7 +437,7 @@ impl MonotonicRange {
 }
 
 /// Returns the Quorlite and SQLite versions of this build.
-pub fn release_name() -> String {
+pub fn release_versions() -> String {
     format!("quorlite {}, SQLite {}", env!("CARGO_PKG_VERSION"), sqlite::version())
 }
 

@@ -154,7 +154,7 @@ impl HealthMonitor {
             .apply_status
             .clocks
             .update_offsets(me, &members, clock_offsets);
-        limit_writes(inner, &members, &reports);
+        update_write_restrictions(inner, &members, &reports);
         self.compare_reports(inner, &members, &reports);
         quarantine_if_too_slow(inner, &members, &reports);
         inner.raft_node.progress.interrupt_if_quarantined();
@@ -216,7 +216,7 @@ impl HealthMonitor {
         let voters = members.iter().filter(|member| member.is_active_voter());
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
         let result = compare_hashes(&QuorumView::new(voters, &copies), &state_hashes);
-        self.report_quarantines(inner, members, reports);
+        self.raise_quarantine_alarms(inner, members, reports);
         self.raise_alarms(inner, members, &result);
         if let Some(point) = result.tie.filter(|_| self.tie.is_none()) {
             health.raise_alarm(format_tie_alarm(members, point, &state_hashes, &copies));
@@ -237,7 +237,7 @@ impl HealthMonitor {
 
     /// Raises an alarm for each peer that has entered quarantine since its last report. Comparing hashes is not enough,
     /// because the peer may have resynced before this node could observe a mismatch.
-    fn report_quarantines(
+    fn raise_quarantine_alarms(
         &mut self,
         inner: &Inner,
         members: &[ClusterMember],
@@ -346,7 +346,7 @@ async fn reset_feed_if_pending(raft_node: &RaftNode) {
 }
 
 /// Passes on what the peers' reports imply for the writes that this node may propose.
-fn limit_writes(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
+fn update_write_restrictions(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
     let voters = members.iter().filter(|member| member.is_active_voter());
     let own_limit = inner.config.limits.entry_memory_max;
     let memory_limit = |member: &ClusterMember| {
@@ -527,7 +527,7 @@ fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<State
         }
     }
     let mut result = HashComparison::default();
-    let corrupt = exclude_corrupt(&quorum_view.voters, &mut points, &mut result.tie);
+    let corrupt = exclude_corrupt_nodes(&quorum_view.voters, &mut points, &mut result.tie);
     let confirmed = confirmed_nodes(quorum_view, &points);
     let is_superseded = |node: &NodeId, (_, index): HashPoint| confirmed.get(node).is_some_and(|last| *last > index);
     for (point, hashes) in points.into_iter().filter(|(_, hashes)| hashes.len() > 1) {
@@ -535,7 +535,7 @@ fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<State
             // No hash has a majority. Report a tie, unless a later verification has resolved the mismatch or lagging
             // voters can still break the tie.
             let is_resolved = hashes.values().flatten().all(|node| is_superseded(node, point));
-            if !is_resolved && !quorum_view.can_still_decide(reports, point, &hashes) {
+            if !is_resolved && !quorum_view.can_still_reach_majority(reports, point, &hashes) {
                 result.tie.get_or_insert(point);
             }
             continue;
@@ -573,7 +573,7 @@ fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesB
 /// Returns the nodes that failed SQLite's integrity check at an index where a voter passed the check. Removes those
 /// nodes' hashes at that index from `points`, and also removes the integrity check results of all nodes. Sets `tie` if
 /// only read replicas passed a check that other nodes failed.
-fn exclude_corrupt(
+fn exclude_corrupt_nodes(
     voters: &BTreeSet<NodeId>,
     points: &mut BTreeMap<HashPoint, NodesByHash>,
     tie: &mut Option<HashPoint>,
@@ -675,7 +675,7 @@ impl QuorumView {
 
     /// Returns whether a majority is still possible once the voters that are reachable but lagging have applied entry
     /// `index`.
-    fn can_still_decide(
+    fn can_still_reach_majority(
         &self,
         reports: &BTreeMap<NodeId, Vec<StateHash>>,
         (kind, index): HashPoint,

@@ -240,7 +240,7 @@ impl Node {
     }
 
     fn ensure_single_node_leader(&self) -> Result<(), Error> {
-        self.inner.raft_node.ensure_leader()?;
+        self.inner.raft_node.ensure_active_leader()?;
         if self.members().len() > 1 {
             return Err(Error::Membership(NOT_SINGLE_NODE_MESSAGE.to_owned()));
         }

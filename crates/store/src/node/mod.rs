@@ -119,12 +119,12 @@ impl Node {
             execution_time_max: self.execution_time_max(&write.statements, None),
             ..WriteOptions::default()
         };
-        Box::pin(async move { self.write_with(write, options, timeout).await.0 })
+        Box::pin(async move { self.write_with_options(write, options, timeout).await.0 })
     }
 
     /// Like [`Self::write`], but takes scheduling `options` such as the execution timeout. Also returns the request, so
     /// that the caller can retry it.
-    pub fn write_with(
+    pub fn write_with_options(
         &self,
         mut write: WriteRequest,
         options: WriteOptions,
@@ -238,7 +238,7 @@ impl Node {
     }
 }
 
-/// The write request that a finished call to [`Node::write_with`] hands back, so that the caller can retry it.
+/// The write request that a finished call to [`Node::write_with_options`] hands back, so that the caller can retry it.
 ///
 /// A retried write needs an idempotency key, or it may take effect twice (invariant D9).
 #[derive(Clone, Debug)]
@@ -306,7 +306,7 @@ impl Node {
         match level {
             ReadLevel::None | ReadLevel::Auto => self.check_freshness(read)?,
             ReadLevel::Weak => {
-                raft_node.ensure_leader()?;
+                raft_node.ensure_active_leader()?;
                 if !self.is_ready() {
                     self.wait_ready(read.timeout).await?;
                 }
@@ -328,7 +328,7 @@ impl Node {
     /// Checks the freshness bound of a read at level `none`. The leader's data is always fresh.
     fn check_freshness(&self, read: &ReadRequest) -> Result<(), Error> {
         let Some(freshness) = read.freshness else { return Ok(()) };
-        if self.inner.raft_node.ensure_leader().is_ok() {
+        if self.inner.raft_node.ensure_active_leader().is_ok() {
             return Ok(());
         }
         let contact = self.inner.raft_node.last_leader_contact();

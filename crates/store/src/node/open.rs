@@ -76,12 +76,12 @@ impl Node {
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
         resume_loads(&mut applier, &database_recovery, &databases)?;
         let flags = FlagSettings::new(&config);
-        fault!(ApplyTwice, apply_twice(&log, &mut applier)?);
+        fault!(ApplyTwice, rewind_last_applied_entry(&log, &mut applier)?);
         let applied = applier.applied();
         if let Some(settings) = &applied.settings {
             flags.warn_if_ignored(settings);
         }
-        let identity = claim_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
+        let identity = claim_identity_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
 
         let changes = open_change_log(&mut applier, &config, &progress);
         let executor = start_executor(applier, (&config, &environment), &progress)?;
@@ -137,7 +137,7 @@ impl Node {
 fn open_identity(config: &Config, environment: &Environment) -> Result<NodeIdentity, Error> {
     fault!(
         ReuseNodeId,
-        identity::derive_from_name(&config.dir, &config.name, &config.address)?
+        identity::derive_identity_from_name(&config.dir, &config.name, &config.address)?
     );
     identity::read_or_generate(&config.dir, &config.address, environment.random.as_ref())
 }
@@ -264,7 +264,7 @@ fn resume_loads(
 /// Injects a fault for the simulator: rewinds the applied index so that the last entry is applied twice. Requires that
 /// entry and its predecessor to be in the log.
 #[cfg(debug_assertions)]
-fn apply_twice(log: &Log, applier: &mut Applier) -> Result<(), Error> {
+fn rewind_last_applied_entry(log: &Log, applier: &mut Applier) -> Result<(), Error> {
     let applied = applier.applied().position.map_or(0, |at| at.index);
     let state = log.status();
     let is_in_log = state.last.is_some_and(|last| last.index >= applied);
@@ -277,7 +277,7 @@ fn apply_twice(log: &Log, applier: &mut Applier) -> Result<(), Error> {
 
 /// Calls [`claim_identity`], unless a cluster recovery is pending. In that case, [`recover_cluster`] calls that
 /// function later, after replacing the membership.
-async fn claim_unless_recovering(
+async fn claim_identity_unless_recovering(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
@@ -444,7 +444,7 @@ async fn start_background_tasks(inner: &Arc<Inner>) {
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         maintenance::stop_on_raft_exit(raft_node.clone())
     }));
-    tokio::spawn(inner.raft_node.clone().stop_if_duplicate());
+    tokio::spawn(inner.raft_node.clone().stop_if_identity_in_use());
     let raft_node = inner.raft_node.clone();
     tokio::spawn(restart_on_panic("heartbeats", move || {
         runtime::run_timer(raft_node.clone())

@@ -200,13 +200,13 @@ impl Node {
             key: Some(key),
             note: String::new(),
         };
-        Box::pin(async move { to_commit_outcome(self.resolve_key(abort, timeout).await) })
+        Box::pin(async move { to_commit_outcome(self.resolve_write_outcome(abort, timeout).await) })
     }
 
     /// Determines the outcome of the write whose idempotency key is in `abort` (leader only). Returns the write's
     /// stored reply. If no reply is stored, ensures that the write never takes effect, and returns a reply with the
     /// code [`ABORTED_CODE`].
-    pub fn resolve_key(
+    pub fn resolve_write_outcome(
         &self,
         mut abort: AbortTransaction,
         timeout: Duration,
@@ -332,7 +332,9 @@ impl InteractiveTransaction {
                 is_read_only: self.mode == TransactionMode::Read,
                 ..node.make_active_write(statements.iter())
             };
-            let listed = node.list_write(write, self.run_all(statements, kind, deadline)).await;
+            let listed = node
+                .run_as_active_write(write, self.run_all(statements, kind, deadline))
+                .await;
             let executed = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)));
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;

@@ -11,7 +11,7 @@
 //!
 //! | The holder | Expires after |
 //! | --- | --- |
-//! | has not run a statement | [`UNUSED_LOCK_MAX`] |
+//! | has not run a statement | [`UNUSED_LOCK_TIMEOUT`] |
 //! | is between two requests | [`TransactionLimits::write_lock_idle_max`] |
 //! | is in any state | [`TransactionLimits::write_lock_hold_max`] in total, unless the holder has raised that limit |
 //!
@@ -38,7 +38,7 @@ mod tests;
 /// How long a transaction that has not run a statement keeps the lock while other writers wait. The timeout is short
 /// because each abandoned BEGIN in the queue delays the later transactions by this long. Such a transaction has no
 /// snapshot yet, so it can reacquire the lock without a conflict.
-const UNUSED_LOCK_MAX: Duration = Duration::from_millis(250);
+const UNUSED_LOCK_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The error for an ordinary write (a write outside an interactive transaction) that timed out waiting for the write
 /// lock to be released. The write was not appended, so it can be retried.
@@ -106,13 +106,16 @@ impl WriteLock {
 
     /// Waits for the gate to open and returns a write permit, or `None` if the gate is still closed at `deadline`.
     pub(crate) async fn acquire_permit(&self, deadline: Instant) -> Option<WritePermit> {
-        self.wait_and_revoke(self.gate.clone().read_owned(), deadline).await
+        self.wait_revoking_expired(self.gate.clone().read_owned(), deadline)
+            .await
     }
 
     /// Acquires the lock in FIFO order, after all in-flight writes have been applied. Returns `None` if the lock is not
     /// granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {
-        let queue_position = self.wait_and_revoke(self.queue.clone().lock_owned(), deadline).await?;
+        let queue_position = self
+            .wait_revoking_expired(self.queue.clone().lock_owned(), deadline)
+            .await?;
         let closed_gate = timeout_at(deadline, self.gate.clone().write_owned()).await.ok()?;
         let (mut state, now) = (self.state.lock(), Instant::now());
         state.grants += 1;
@@ -120,7 +123,7 @@ impl WriteLock {
             grant_id: state.grants,
             since: now,
             hold_max: self.limits.write_lock_hold_max,
-            idle_deadline: Some(now + UNUSED_LOCK_MAX),
+            idle_deadline: Some(now + UNUSED_LOCK_TIMEOUT),
             _closed_gate: closed_gate,
             _queue_position: queue_position,
         });
@@ -132,13 +135,13 @@ impl WriteLock {
 
     /// Waits until `released` completes, and revokes the lock from each holder that expires in the meantime. Returns
     /// `None` at `deadline`.
-    async fn wait_and_revoke<T>(&self, released: impl Future<Output = T>, deadline: Instant) -> Option<T> {
+    async fn wait_revoking_expired<T>(&self, released: impl Future<Output = T>, deadline: Instant) -> Option<T> {
         // Keep one future across iterations, so that the waiter keeps its position in the FIFO queue.
         let mut released = pin!(released);
         loop {
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
             // timeout is cheaper than waking all waiters for each of the holder's statements.
-            let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_MAX);
+            let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_TIMEOUT);
             let expires_at = self.state.lock().holder.as_ref().and_then(Holder::expires_at);
             if let Ok(value) = timeout_at(expires_at.map_or(recheck_at, |at| at.min(recheck_at)), &mut released).await {
                 return Some(value);

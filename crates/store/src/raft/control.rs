@@ -32,7 +32,7 @@ use crate::raft::messages::{
     ResetFeed, StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader,
     TransferResponse, VoteResponseMessage,
 };
-use crate::raft::network::{AbortOnDrop, PeerDialer, stream_closed};
+use crate::raft::network::{AbortOnDrop, PeerDialer, stream_closed_error};
 use crate::raft::proposal::{Proposal, TypeConfig};
 use crate::raft::{RaftNode, snapshot};
 
@@ -151,7 +151,7 @@ impl ControlClient {
         }
         match &mut self.connection {
             ConnectionState::Up(duplex) => Ok(duplex),
-            ConnectionState::Down | ConnectionState::Dialing(_) => Err(stream_closed()),
+            ConnectionState::Down | ConnectionState::Dialing(_) => Err(stream_closed_error()),
         }
     }
 }
@@ -162,9 +162,10 @@ async fn send_and_await_response(duplex: &mut Duplex, request: ControlRequest) -
         .tx
         .send(messages::encode_frame(&request))
         .await
-        .map_err(|_| stream_closed())?;
+        .map_err(|_| stream_closed_error())?;
     loop {
-        let response: ControlResponse = messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed)?)?;
+        let response: ControlResponse =
+            messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed_error)?)?;
         if response.sequence == sequence {
             return response.kind.ok_or_else(|| {
                 messages::invalid_data("unknown response type; the peer may be running a newer version")
@@ -186,7 +187,7 @@ pub(crate) async fn serve(raft_node: Arc<RaftNode>, channel: Channel, duplex: Du
 }
 
 async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: Duplex) -> io::Result<()> {
-    let header: StreamHeader = messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed)?)?;
+    let header: StreamHeader = messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed_error)?)?;
     if header.to != raft_node.id().0 {
         return Err(messages::invalid_data(format_args!(
             "stream is addressed to node {:016x}, but this is node {}",
@@ -236,7 +237,7 @@ async fn serve_control(raft_node: &RaftNode, mut duplex: Duplex) -> io::Result<(
             .tx
             .send(messages::encode_frame(&response))
             .await
-            .map_err(|_| stream_closed())?;
+            .map_err(|_| stream_closed_error())?;
     }
     Ok(())
 }
@@ -334,7 +335,10 @@ async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
     })));
     let proposal = Proposal::new(Arc::new(command), Instant::now());
     let result = raft_node.propose_batch(vec![proposal]).await.next().await;
-    result.ok_or_else(stream_closed)?.map(drop).map_err(io::Error::other)
+    result
+        .ok_or_else(stream_closed_error)?
+        .map(drop)
+        .map_err(io::Error::other)
 }
 
 /// Returns the leader's commit index from an append request.
@@ -375,7 +379,7 @@ async fn serve_appends(raft_node: &Arc<RaftNode>, duplex: Duplex) -> io::Result<
         }
         tx.send(messages::encode_frame(&messages::to_stream_response(&result)))
             .await
-            .map_err(|_| stream_closed())?;
+            .map_err(|_| stream_closed_error())?;
     }
     Ok(())
 }
@@ -396,7 +400,7 @@ impl HealthPoller {
         let clocks = &raft_node.progress.apply_status.clocks;
         let requests = self.0.iter_mut().map(|(id, control)| async move {
             let sent_us = clocks.now_us();
-            let response = fetch_state_hashes(control).await;
+            let response = fetch_health_report(control).await;
             // An error means that the peer is down, partitioned, or running a version that does not support this
             // request.
             let response = response
@@ -413,7 +417,7 @@ impl HealthPoller {
     }
 }
 
-async fn fetch_state_hashes(control: &mut ControlClient) -> io::Result<StateHashesResponse> {
+async fn fetch_health_report(control: &mut ControlClient) -> io::Result<StateHashesResponse> {
     match control
         .call(
             ControlRequestKind::StateHashes(StateHashesRequest {}),
@@ -441,7 +445,7 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: Peer, ind
     let mut control = ControlClient::new(raft_node.dialer.clone(), peer);
     let started = Instant::now();
     while started.elapsed() < HEALTH_REPORT_TIMEOUT {
-        match fetch_state_hashes(&mut control).await {
+        match fetch_health_report(&mut control).await {
             Ok(response) if !response.quarantine.is_empty() => return false,
             Ok(response) if response.applied >= index => return true,
             Ok(_) => {}

@@ -155,7 +155,7 @@ impl RaftNode {
         let started = Instant::now();
         loop {
             let (remaining, unreachable) =
-                self.with_metrics(|metrics| remaining_voters(metrics, id, started.elapsed()));
+                self.with_metrics(|metrics| remaining_voter_status(metrics, id, started.elapsed()));
             if remaining == 0 || unreachable.len() < remaining.div_ceil(2) {
                 return Ok(());
             }
@@ -377,7 +377,7 @@ impl RaftNode {
     }
 
     /// Returns [`Error::NotLeader`] unless this node was elected and knows of no newer leader. Unlike
-    /// [`Self::ensure_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
+    /// [`Self::ensure_active_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
     /// for every request.
     pub(crate) fn ensure_elected(&self) -> Result<(), Error> {
         if self.with_metrics(is_elected) {
@@ -388,7 +388,7 @@ impl RaftNode {
 
     /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum. Reads at
     /// consistency level `weak` require this check.
-    pub(crate) fn ensure_leader(&self) -> Result<(), Error> {
+    pub(crate) fn ensure_active_leader(&self) -> Result<(), Error> {
         if self.check_leadership()? {
             return Ok(());
         }
@@ -608,7 +608,7 @@ pub(crate) fn is_removed(metrics: &RaftMetrics) -> bool {
 }
 
 /// Returns the number of voters other than `id`, and the names of any of them that have not responded within `window`.
-fn remaining_voters(metrics: &RaftMetrics, id: u64, window: Duration) -> (usize, Vec<String>) {
+fn remaining_voter_status(metrics: &RaftMetrics, id: u64, window: Duration) -> (usize, Vec<String>) {
     let membership = metrics.membership_config.membership();
     let remaining: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != id).collect();
     let has_responded = |voter: &u64| {

@@ -96,7 +96,7 @@ pub(crate) struct AppendResponse {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub(crate) enum AppendKind {
+pub(crate) enum AppendResponseKind {
     Unset = 0,
     /// The receiver has fsynced all entries in the request.
     Success = 1,
@@ -473,10 +473,12 @@ impl TryFrom<AppendMessage> for AppendEntriesRequest<TypeConfig> {
 impl From<&AppendEntriesResponse<TypeConfig>> for AppendResponse {
     fn from(response: &AppendEntriesResponse<TypeConfig>) -> Self {
         let (kind, at, vote) = match response {
-            AppendEntriesResponse::Success => (AppendKind::Success, None, None),
-            AppendEntriesResponse::PartialSuccess(at) => (AppendKind::Partial, at.as_ref().map(position), None),
-            AppendEntriesResponse::Conflict => (AppendKind::Conflict, None, None),
-            AppendEntriesResponse::HigherVote(vote) => (AppendKind::HigherVote, None, Some(VoteMessage::from(vote))),
+            AppendEntriesResponse::Success => (AppendResponseKind::Success, None, None),
+            AppendEntriesResponse::PartialSuccess(at) => (AppendResponseKind::Partial, at.as_ref().map(position), None),
+            AppendEntriesResponse::Conflict => (AppendResponseKind::Conflict, None, None),
+            AppendEntriesResponse::HigherVote(vote) => {
+                (AppendResponseKind::HigherVote, None, Some(VoteMessage::from(vote)))
+            }
         };
         Self {
             kind: kind.into(),
@@ -491,11 +493,11 @@ impl TryFrom<AppendResponse> for AppendEntriesResponse<TypeConfig> {
 
     fn try_from(message: AppendResponse) -> io::Result<Self> {
         Ok(match message.kind() {
-            AppendKind::Unset => return Err(invalid_data("append response has an unknown kind")),
-            AppendKind::Success => Self::Success,
-            AppendKind::Partial => Self::PartialSuccess(message.position.map(log_id)),
-            AppendKind::Conflict => Self::Conflict,
-            AppendKind::HigherVote => Self::HigherVote(required_vote(message.vote)?),
+            AppendResponseKind::Unset => return Err(invalid_data("append response has an unknown kind")),
+            AppendResponseKind::Success => Self::Success,
+            AppendResponseKind::Partial => Self::PartialSuccess(message.position.map(log_id)),
+            AppendResponseKind::Conflict => Self::Conflict,
+            AppendResponseKind::HigherVote => Self::HigherVote(required_vote(message.vote)?),
         })
     }
 }
@@ -503,9 +505,11 @@ impl TryFrom<AppendResponse> for AppendEntriesResponse<TypeConfig> {
 /// Converts openraft's result for one pipelined append to a response.
 pub(crate) fn to_stream_response(result: &Result<Option<LogId>, StreamAppendError<TypeConfig>>) -> AppendResponse {
     let (kind, at, vote) = match result {
-        Ok(at) => (AppendKind::Success, at.as_ref().map(position), None),
-        Err(StreamAppendError::Conflict(at)) => (AppendKind::Conflict, Some(position(at)), None),
-        Err(StreamAppendError::HigherVote(vote)) => (AppendKind::HigherVote, None, Some(VoteMessage::from(vote))),
+        Ok(at) => (AppendResponseKind::Success, at.as_ref().map(position), None),
+        Err(StreamAppendError::Conflict(at)) => (AppendResponseKind::Conflict, Some(position(at)), None),
+        Err(StreamAppendError::HigherVote(vote)) => {
+            (AppendResponseKind::HigherVote, None, Some(VoteMessage::from(vote)))
+        }
     };
     AppendResponse {
         kind: kind.into(),
@@ -520,15 +524,15 @@ pub(crate) fn from_stream_response(
     message: AppendResponse,
 ) -> io::Result<Result<Option<LogId>, StreamAppendError<TypeConfig>>> {
     Ok(match message.kind() {
-        AppendKind::Success | AppendKind::Partial => Ok(message.position.map(log_id)),
-        AppendKind::Conflict => {
+        AppendResponseKind::Success | AppendResponseKind::Partial => Ok(message.position.map(log_id)),
+        AppendResponseKind::Conflict => {
             let at = message.position.map(log_id).ok_or_else(|| {
                 invalid_data("append response reports a log conflict but does not include the log position")
             })?;
             Err(StreamAppendError::Conflict(at))
         }
-        AppendKind::HigherVote => Err(StreamAppendError::HigherVote(required_vote(message.vote)?)),
-        AppendKind::Unset => return Err(invalid_data("append response has an unknown kind")),
+        AppendResponseKind::HigherVote => Err(StreamAppendError::HigherVote(required_vote(message.vote)?)),
+        AppendResponseKind::Unset => return Err(invalid_data("append response has an unknown kind")),
     })
 }
 

@@ -377,7 +377,7 @@ impl RaftNode {
     /// Stops this node if another process responds at this node's address with this node's identity. One of the two
     /// processes is then running on a copy of the data directory. This process must not vote, or the same member could
     /// vote twice in one term.
-    pub(crate) async fn stop_if_duplicate(self: Arc<Self>) {
+    pub(crate) async fn stop_if_identity_in_use(self: Arc<Self>) {
         fault!(KeepIdentity, return);
         let me = self.with_metrics(|metrics| {
             let record = metrics.membership_config.membership().get_node(&self.id.0)?;

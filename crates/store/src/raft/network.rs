@@ -118,7 +118,7 @@ impl RaftPeerClient {
 
     /// Converts an append request to its wire form. Attaches the index that the peer has already acknowledged, so that
     /// the peer can detect lost entries after a restart.
-    fn to_message(&self, rpc: &AppendEntriesRequest<TypeConfig>) -> AppendMessage {
+    fn to_append_message(&self, rpc: &AppendEntriesRequest<TypeConfig>) -> AppendMessage {
         AppendMessage {
             acknowledged: self
                 .dialer
@@ -161,7 +161,7 @@ impl RaftPeerClient {
             acknowledged: self.dialer.acknowledged.clone(),
             progress: self.progress.clone(),
         };
-        let first = messages::encode_frame(&self.to_message(&first));
+        let first = messages::encode_frame(&self.to_append_message(&first));
         Ok(Some(AppendPipeline::start(follower, first, input, duplex)))
     }
 }
@@ -175,7 +175,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         match self
-            .call(ControlRequestKind::Heartbeat(self.to_message(&rpc)), option.soft_ttl())
+            .call(
+                ControlRequestKind::Heartbeat(self.to_append_message(&rpc)),
+                option.soft_ttl(),
+            )
             .await?
         {
             ControlResponseKind::Append(response) => response.try_into().map_err(|e| to_rpc_error(&e)),
@@ -362,7 +365,7 @@ impl AppendPipeline {
             tokio::select! {
                 biased;
                 frame = self.rx.recv() => {
-                    let response = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+                    let response = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
                     if !self.window.release_oldest() {
                         return Err(messages::invalid_data("unsolicited append response"));
                     }
@@ -531,13 +534,13 @@ impl PeerDialer {
             .tx
             .send(messages::encode_frame(&header))
             .await
-            .map_err(|_| stream_closed())?;
+            .map_err(|_| stream_closed_error())?;
         Ok(duplex)
     }
 }
 
 /// Returns the error for a stream that was closed unexpectedly.
-pub(crate) fn stream_closed() -> io::Error {
+pub(crate) fn stream_closed_error() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionReset, "connection to peer closed")
 }
 

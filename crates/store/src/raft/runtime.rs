@@ -136,7 +136,7 @@ pub(crate) async fn run_timer(raft_node: Arc<RaftNode>) {
             // Check whether another process is using this node's identity. The check runs in the background and
             // normally finishes before an election can start, because the election is still at least half an election
             // timeout away.
-            tokio::spawn(raft_node.clone().stop_if_duplicate());
+            tokio::spawn(raft_node.clone().stop_if_identity_in_use());
         }
         let delay = match mode {
             TimerMode::Idle => Duration::MAX,

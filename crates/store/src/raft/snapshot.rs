@@ -50,7 +50,7 @@ use crate::raft::codec::{self, VoteMessage};
 use crate::raft::messages::{
     self, BulkFrame, BulkFrameKind, InstallResponse, LoadDataChunk, ResyncRequest, SnapshotHeader,
 };
-use crate::raft::network::stream_closed;
+use crate::raft::network::stream_closed_error;
 use crate::raft::proposal::{AppendRequest, SnapshotMeta, TypeConfig, Vote, log_id};
 use crate::raft::{RaftNode, control};
 
@@ -182,7 +182,7 @@ pub(crate) async fn send(mut duplex: Duplex, vote: Vote, snapshot: Snapshot, opt
     sender.stream(&mut duplex, Some(VoteMessage::from(&vote))).await?;
     let received = tokio::time::timeout(INSTALL_TIMEOUT, duplex.rx.recv()).await;
     let frame = received.map_err(|_| timeout_error("install the database", INSTALL_TIMEOUT))?;
-    let response: InstallResponse = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+    let response: InstallResponse = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
     if !response.error.is_empty() {
         // The receiver's verification may have failed, which could mean that this node's database is corrupt.
         // `InvalidData` makes the caller request a verification.
@@ -398,7 +398,7 @@ async fn send_message(duplex: &mut Duplex, kind: BulkFrameKind) -> io::Result<()
 
 async fn send_frame(duplex: &mut Duplex, frame: Bytes) -> io::Result<()> {
     match tokio::time::timeout(STALL_TIMEOUT, duplex.tx.send(frame)).await {
-        Ok(sent) => sent.map_err(|_| stream_closed()),
+        Ok(sent) => sent.map_err(|_| stream_closed_error()),
         Err(_) => Err(timeout_error("accept the next database chunk", STALL_TIMEOUT)),
     }
 }
@@ -437,7 +437,7 @@ pub(crate) async fn serve(raft_node: &Arc<RaftNode>, mut duplex: Duplex) -> io::
         .tx
         .send(messages::encode_frame(&response))
         .await
-        .map_err(|_| stream_closed())
+        .map_err(|_| stream_closed_error())
 }
 
 async fn receive_and_install(
@@ -575,7 +575,7 @@ async fn receive_database(
 async fn recv_message(duplex: &mut Duplex) -> io::Result<BulkFrameKind> {
     let received = tokio::time::timeout(STALL_TIMEOUT, duplex.rx.recv()).await;
     let frame = received.map_err(|_| timeout_error("send the next database chunk", STALL_TIMEOUT))?;
-    let message: BulkFrame = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+    let message: BulkFrame = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
     message
         .kind
         .ok_or_else(|| messages::invalid_data("unknown frame type during snapshot transfer"))
@@ -682,7 +682,7 @@ async fn prepare_resync(raft_node: &Arc<RaftNode>, request: ResyncRequest) -> io
     }
     let pinned = pin_database_in_background(&raft_node.databases, raft_node.runner).await?;
     if pinned.position().is_none() {
-        return Err(stream_closed());
+        return Err(stream_closed_error());
     }
     Ok(SnapshotSender {
         pinned,

@@ -241,7 +241,7 @@ impl<'a> DatabaseRecovery<'a> {
                 message,
             });
         }
-        if applier.was_closed_elsewhere() {
+        if applier.was_closed_by_another_program() {
             self.health
                 .request_verification("another program has opened this node's database and may have modified it");
         }

@@ -210,7 +210,7 @@ async fn replay_is_checked_against_verified_content_hashes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn boot_leaves_a_gap_and_pending_load_blocks_base_backup() {
+async fn boot_leaves_an_archive_gap_and_pending_load_blocks_base_backup() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     let first = execute_ok(&node, &["CREATE TABLE t(id)"]).await.index;

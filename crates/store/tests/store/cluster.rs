@@ -29,7 +29,7 @@ async fn writes_reach_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn follower_redirects_writes_and_serves_linearizable_reads() {
+async fn follower_rejects_writes_but_serves_linearizable_reads() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     execute_ok(

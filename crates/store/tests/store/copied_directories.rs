@@ -67,7 +67,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn single_node_can_move_unless_original_is_running() {
+async fn single_node_can_change_address_unless_original_is_running() {
     let mut cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;

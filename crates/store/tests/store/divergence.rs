@@ -15,10 +15,10 @@ use crate::support::{
 };
 
 /// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
-const EXPENSIVE_INSERT: &str = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
+const DIVERGING_INSERT: &str = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) \
      SELECT x FROM c WHERE x > 100000 OR length(hex(zeroblob(x))) > 0";
 
-/// Lowers node c's limit on the size of a value, so that [`EXPENSIVE_INSERT`] makes node c diverge. In production, all
+/// Lowers node c's limit on the size of a value, so that [`DIVERGING_INSERT`] makes node c diverge. In production, all
 /// nodes have the same limits.
 fn configure_divergence(config: &mut Config) {
     config.effect_hash_entries = 4;
@@ -80,7 +80,7 @@ async fn wait_for_resync(node: &Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn diverged_node_is_reported_by_all_nodes_and_resyncs() {
     let cluster = form_diverging_cluster().await;
-    execute_ok(&elect_leader(&cluster, false).await, &[EXPENSIVE_INSERT]).await;
+    execute_ok(&elect_leader(&cluster, false).await, &[DIVERGING_INSERT]).await;
     let last = write_past_next_state_hash(&cluster).await;
     let node_c = node_named(&cluster, "c");
     wait_for_resync(&node_c).await;
@@ -103,7 +103,7 @@ async fn diverged_leader_steps_down_before_resync() {
     let cluster = form_diverging_cluster().await;
     let diverged = elect_leader(&cluster, true).await;
     // The divergence has not been detected yet, so the leader returns its own result.
-    let reply = execute(&diverged, &[EXPENSIVE_INSERT]).await.expect("a reply");
+    let reply = execute(&diverged, &[DIVERGING_INSERT]).await.expect("a reply");
     assert!(!reply.outcomes.is_empty() || reply.error.is_some(), "{reply:?}");
     for id in 0..8 {
         // These writes are rejected once the divergence is detected.
@@ -125,13 +125,13 @@ async fn write_until_error(node: Node, nth: u64) -> Error {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn write_in_flight_during_quarantine_does_not_report_a_stopped_node() {
+async fn quarantine_does_not_fail_in_flight_writes_with_stopped_error() {
     let cluster = form_diverging_cluster().await;
     let diverged = elect_leader(&cluster, true).await;
     let writers: Vec<_> = (1..=32)
         .map(|nth| tokio::spawn(write_until_error(diverged.clone(), nth)))
         .collect();
-    execute(&diverged, &[EXPENSIVE_INSERT]).await.ok();
+    execute(&diverged, &[DIVERGING_INSERT]).await.ok();
     for writer in writers {
         let error = writer.await.expect("no panic");
         // Quarantine must not be reported as a stopped node.
@@ -150,7 +150,7 @@ async fn quarantine_rejects_requests_and_survives_restart() {
             .network
             .set_fault(&format!("{name}:4002"), Some(Fault::Slow(Duration::from_millis(1500))));
     }
-    execute_ok(&current_leader, &[EXPENSIVE_INSERT]).await;
+    execute_ok(&current_leader, &[DIVERGING_INSERT]).await;
     let last = write_past_next_state_hash(&cluster).await;
     let node_c = node_named(&cluster, "c");
     let reason = wait_for("quarantine", || node_c.status().health.quarantine).await;
@@ -266,7 +266,7 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     cluster.network.unregister("a:4002");
     stopped.shutdown().await;
     drop(stopped);
-    execute(&diverged, &[EXPENSIVE_INSERT]).await.ok();
+    execute(&diverged, &[DIVERGING_INSERT]).await.ok();
     for id in 0..8 {
         execute_ok(&diverged, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
@@ -346,7 +346,7 @@ async fn resync_resets_the_change_feed_on_every_node() {
     leader.enable_change_capture(TIMEOUT).await.expect("captured");
     // This insert fails on node c, so a change feed consumer on node c misses its rows. The consumer can reconnect to
     // any node, so every node's feed must report a reset.
-    let diverged_at = execute_ok(&leader, &[EXPENSIVE_INSERT]).await.index;
+    let diverged_at = execute_ok(&leader, &[DIVERGING_INSERT]).await.index;
     write_past_next_state_hash(&cluster).await;
     wait_for_resync(&node_named(&cluster, "c")).await;
     for node in &cluster.nodes {

@@ -7,7 +7,7 @@ use command::request::ReadLevel;
 use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open, query, reopen, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn heartbeats_work_when_connecting_takes_longer_than_their_interval() {
+async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;

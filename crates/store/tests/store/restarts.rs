@@ -51,7 +51,7 @@ impl Workload {
 
 /// Asserts that every acknowledged row exists, and that every other existing row comes from an insert whose outcome was
 /// unknown.
-async fn assert_rows_match(node: &Node, inserted: &InsertOutcomes) {
+async fn assert_rows_match_outcomes(node: &Node, inserted: &InsertOutcomes) {
     let present: std::collections::BTreeSet<u64> = read_ids(node).await.into_iter().collect();
     for id in &inserted.acknowledged {
         assert!(present.contains(id), "acknowledged row {id} is missing");
@@ -94,7 +94,7 @@ async fn full_cluster_restart_loses_no_writes() {
     let leader = cluster.leader().await;
     let index = execute_ok(&leader, &["CREATE TABLE after(id)"]).await.index;
     cluster.assert_converged(index).await;
-    assert_rows_match(&leader, &inserted).await;
+    assert_rows_match_outcomes(&leader, &inserted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,7 +125,7 @@ async fn a_follower_that_restarts_under_load_catches_up() {
     let inserted = workload.finish().await;
     assert_eq!(inserted.unknown, [0_u64; 0]);
     cluster.assert_converged(inserted.index).await;
-    assert_rows_match(&leader, &inserted).await;
+    assert_rows_match_outcomes(&leader, &inserted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -161,7 +161,7 @@ async fn new_node_receives_snapshot_under_load() {
     cluster.nodes.push(node);
     cluster.dirs.push(dir);
     cluster.assert_converged(inserted.index).await;
-    assert_rows_match(&leader, &inserted).await;
+    assert_rows_match_outcomes(&leader, &inserted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,7 +178,7 @@ async fn leader_shutdown_under_load_loses_no_acknowledged_writes() {
     let next = cluster.leader().await;
     let index = execute_ok(&next, &["CREATE TABLE after(id)"]).await.index;
     cluster.assert_converged(index).await;
-    assert_rows_match(&next, &inserted).await;
+    assert_rows_match_outcomes(&next, &inserted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -208,7 +208,7 @@ async fn leadership_transfer_under_load_loses_no_acknowledged_writes() {
     let leader = cluster.leader().await;
     let index = execute_ok(&leader, &["CREATE TABLE after(id)"]).await.index;
     cluster.assert_converged(index).await;
-    assert_rows_match(&leader, &all).await;
+    assert_rows_match_outcomes(&leader, &all).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -232,7 +232,7 @@ async fn concurrent_snapshot_requests_all_succeed() {
         request.await.expect("no panic");
     }
     let inserted = workload.finish().await;
-    assert_rows_match(&node, &inserted).await;
+    assert_rows_match_outcomes(&node, &inserted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,6 +267,6 @@ async fn directory_lock_is_released_after_all_writes_stop() {
         inserted.unknown.extend(outcomes.unknown);
         node = next;
         node.wait_ready(TIMEOUT).await.expect("ready again");
-        assert_rows_match(&node, &inserted).await;
+        assert_rows_match_outcomes(&node, &inserted).await;
     }
 }

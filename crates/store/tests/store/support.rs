@@ -138,10 +138,10 @@ pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
 }
 
 pub async fn open(config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
-    open_on(Runner::Threads, config, network).await
+    open_with_runner(Runner::Threads, config, network).await
 }
 
-async fn open_on(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
     // Every node gets a unique seed, including after a restart.
     static OPENED: AtomicU64 = AtomicU64::new(1);
     let seed = OPENED.fetch_add(1, Ordering::Relaxed) << 32 | u64::from(std::process::id());
@@ -177,22 +177,22 @@ impl Cluster {
     /// Forms a cluster whose nodes do their blocking work inline instead of on separate threads, so that Tokio's
     /// virtual time does not advance during that work.
     pub async fn form_inline(names: &[&str]) -> Self {
-        Self::form_on(Runner::Inline, names, |_| {}).await
+        Self::form_with_runner(Runner::Inline, names, |_| {}).await
     }
 
     /// Forms a cluster, applying `change` to each node's configuration.
     pub async fn form_with(names: &[&str], change: impl Fn(&mut Config)) -> Self {
-        Self::form_on(Runner::Threads, names, change).await
+        Self::form_with_runner(Runner::Threads, names, change).await
     }
 
-    async fn form_on(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
+    async fn form_with_runner(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
         let network = Arc::new(TestNetwork::default());
         let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
         for name in names {
             let dir = tempfile::tempdir().expect("a temporary directory");
             let mut config = config(dir.path(), name, true);
             change(&mut config);
-            nodes.push(open_on(runner, config, &network).await.expect("a new node"));
+            nodes.push(open_with_runner(runner, config, &network).await.expect("a new node"));
             dirs.push(dir);
         }
         let voters = nodes.iter().map(|node| node.peer().clone()).collect();

@@ -160,7 +160,7 @@ async fn idle_transaction_loses_the_write_lock_to_a_waiting_write() {
 /// The transaction reads the schema table, so it would conflict with any concurrent write, even to another table. A
 /// successful commit therefore shows that the competing write had to wait for the write lock.
 #[tokio::test(flavor = "multi_thread")]
-async fn active_holder_of_the_write_lock_commits() {
+async fn active_transaction_keeps_the_write_lock_until_it_commits() {
     let (_cluster, leader) = form_cluster_with_stock_table().await;
     let mut holder = begin_transaction(&leader, TransactionMode::Write).await;
     // `holder` has not run a statement yet, so this write takes the write lock from it. `holder` reacquires the lock

@@ -30,7 +30,7 @@ fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
         node.clone(),
         node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true),
     );
-    tokio::spawn(async move { node.write_with(write, options, TIMEOUT).await.0 })
+    tokio::spawn(async move { node.write_with_options(write, options, TIMEOUT).await.0 })
 }
 
 /// Starts an endless write, and returns it with its ID once it is running.
@@ -76,7 +76,7 @@ async fn timeout_fails_only_the_slow_write_of_a_batch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_take_turns_and_abandoned_writes_are_canceled() {
+async fn clients_are_served_round_robin_and_abandoned_writes_are_canceled() {
     let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
     let (blocker, _) = start_endless_write(&leader).await;
     let mut pending = Vec::new();
@@ -120,7 +120,7 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
         // Poll the write once to queue it, and then drop the future to simulate a client that disconnects.
         drop(
             leader
-                .write_with(write, WriteOptions::default(), timeout)
+                .write_with_options(write, WriteOptions::default(), timeout)
                 .now_or_never(),
         );
     }
@@ -194,7 +194,7 @@ async fn prepare_large_search(leader: &Node) -> &'static str {
 
 /// Forms a cluster in which only node c has too little memory for the statement from [`prepare_large_search`]. Returns
 /// the cluster and its leader, which is node c if `is_c_leader` is true and another node otherwise.
-async fn form_cluster_with_small_node_c(is_c_leader: bool) -> (Cluster, Node) {
+async fn form_cluster_with_low_memory_node_c(is_c_leader: bool) -> (Cluster, Node) {
     let limit_c = |config: &mut Config| {
         if config.name == "c" {
             config.limits.entry_memory_max = 64 << 20;
@@ -214,7 +214,7 @@ async fn form_cluster_with_small_node_c(is_c_leader: bool) -> (Cluster, Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn write_exceeding_leader_memory_is_discarded() {
-    let (cluster, leader) = form_cluster_with_small_node_c(true).await;
+    let (cluster, leader) = form_cluster_with_low_memory_node_c(true).await;
     let search = prepare_large_search(&leader).await;
     let before = leader.applied();
     let result = execute(&leader, &[search]).await;
@@ -229,7 +229,7 @@ async fn write_exceeding_leader_memory_is_discarded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
-    let (cluster, leader) = form_cluster_with_small_node_c(false).await;
+    let (cluster, leader) = form_cluster_with_low_memory_node_c(false).await;
     let search = prepare_large_search(&leader).await;
     execute_ok(&leader, &[search]).await;
     let has_resynced = |node: &&Node| node.status().health.resyncs == 1;
@@ -251,7 +251,7 @@ async fn number_of_waiting_writes_is_limited() {
             RequestKind::Execute,
             true,
         );
-        let written = leader.write_with(write, WriteOptions::default(), Duration::from_secs(3600));
+        let written = leader.write_with_options(write, WriteOptions::default(), Duration::from_secs(3600));
         tokio::task::unconstrained(written)
     };
     // The first poll of a write puts it in the queue.

@@ -35,9 +35,9 @@ impl WorkloadClient {
             };
             (ObservedOutcome::Committed, with_read_results(steps, results))
         } else if self.round.suite.weakness == Some(WeakenedGuarantee::Batches) {
-            self.send_separately(steps)
+            self.send_steps_separately(steps)
         } else {
-            self.send_atomically(id, steps)
+            self.send_steps_atomically(id, steps)
         };
         self.record_transaction(id, steps, begin, outcome);
     }
@@ -65,7 +65,7 @@ impl WorkloadClient {
         });
     }
 
-    fn send_atomically(&mut self, id: WriteId, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
+    fn send_steps_atomically(&mut self, id: WriteId, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
         let key = self.rng.one_in(3).then(|| idempotency_key(id));
         match self.send_with_retry("/db/request", &workload::list_statements(&steps), key.as_deref()) {
             AttemptResult::Completed(done) if done.envelope.statement_error().is_none() => {
@@ -83,7 +83,7 @@ impl WorkloadClient {
 
     /// Sends one statement at a time, so the steps are not atomic, although the caller records them as one transaction.
     /// Used for `--weaken batches`.
-    fn send_separately(&mut self, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
+    fn send_steps_separately(&mut self, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
         let mut results = Vec::new();
         for statement in workload::list_statements(&steps) {
             let attempt = self.send_with_retry("/db/request", &[statement], None);

@@ -27,7 +27,9 @@ fn each_direction_has_distinct_drop_rules() {
             .flat_map(|from| (0..NODE_COUNT).map(move |to| (from, to)))
             .filter(|(from, to)| from != to)
     };
-    let rules: Vec<String> = pairs().flat_map(|(from, to)| topology.drop_rules(from, to)).collect();
+    let rules: Vec<String> = pairs()
+        .flat_map(|(from, to)| topology.packet_drop_rules(from, to))
+        .collect();
     let distinct: BTreeSet<&String> = rules.iter().collect();
     assert_eq!(distinct.len(), rules.len());
     assert_eq!(rules.len(), NODE_COUNT * (NODE_COUNT - 1) * 3);
@@ -35,7 +37,7 @@ fn each_direction_has_distinct_drop_rules() {
 
 #[test]
 fn drop_rules_match_only_packets_from_the_source_node() {
-    let rules = make_namespaced_topology().drop_rules(0, 2);
+    let rules = make_namespaced_topology().packet_drop_rules(0, 2);
     assert!(
         rules.contains(&"prio 10 from 10.66.1.1 to 10.77.0.3 blackhole".to_owned()),
         "{rules:?}"

@@ -53,15 +53,15 @@ fn assert_linearizable(operations: &[RegisterOperation]) {
 }
 
 #[track_caller]
-fn assert_violated(operations: &[RegisterOperation]) {
+fn assert_not_linearizable(operations: &[RegisterOperation]) {
     assert_eq!(check_single_register(operations), LinearizabilityResult::Violated);
 }
 
 #[test]
 fn sequential_operations_take_effect_in_order() {
     assert_linearizable(&[read(0, 1, 2), write(5, 3, 4), read(5, 5, 6)]);
-    assert_violated(&[read(0, 1, 2), write(5, 3, 4), read(0, 5, 6)]);
-    assert_violated(&[read(5, 1, 2), write(5, 3, 4)]);
+    assert_not_linearizable(&[read(0, 1, 2), write(5, 3, 4), read(0, 5, 6)]);
+    assert_not_linearizable(&[read(5, 1, 2), write(5, 3, 4)]);
 }
 
 #[test]
@@ -69,13 +69,13 @@ fn concurrent_operations_may_take_effect_in_any_order() {
     assert_linearizable(&[write(5, 1, 10), read(0, 2, 3), read(5, 4, 5)]);
     assert_linearizable(&[write(5, 1, 10), write(6, 2, 9), read(5, 11, 12)]);
     assert_linearizable(&[write(5, 1, 10), write(6, 2, 9), read(6, 11, 12)]);
-    assert_violated(&[write(5, 1, 10), write(6, 2, 9), read(6, 11, 12), read(5, 13, 14)]);
+    assert_not_linearizable(&[write(5, 1, 10), write(6, 2, 9), read(6, 11, 12), read(5, 13, 14)]);
 }
 
 #[test]
 fn reads_must_be_monotonic() {
-    assert_violated(&[write(5, 1, 10), read(5, 2, 3), read(0, 4, 5)]);
-    assert_violated(&[
+    assert_not_linearizable(&[write(5, 1, 10), read(5, 2, 3), read(0, 4, 5)]);
+    assert_not_linearizable(&[
         write(5, 1, 20),
         write(6, 2, 20),
         read(5, 3, 4),
@@ -88,9 +88,9 @@ fn reads_must_be_monotonic() {
 fn write_with_unknown_outcome_may_apply_late_or_never() {
     assert_linearizable(&[with_unknown_outcome(write(5, 1, 2)), read(0, 3, 4), read(5, 5, 6)]);
     assert_linearizable(&[with_unknown_outcome(write(5, 1, 2)), read(0, 3, 4), read(0, 5, 6)]);
-    assert_violated(&[with_unknown_outcome(write(5, 1, 2)), read(5, 3, 4), read(0, 5, 6)]);
-    assert_violated(&[read(5, 1, 2), with_unknown_outcome(write(5, 3, 4))]);
-    assert_violated(&[
+    assert_not_linearizable(&[with_unknown_outcome(write(5, 1, 2)), read(5, 3, 4), read(0, 5, 6)]);
+    assert_not_linearizable(&[read(5, 1, 2), with_unknown_outcome(write(5, 3, 4))]);
+    assert_not_linearizable(&[
         with_unknown_outcome(write(5, 1, 2)),
         read(5, 3, 4),
         write(6, 5, 6),
@@ -106,10 +106,10 @@ fn compare_and_set_result_must_match_current_value() {
         read(2, 5, 6),
     ]);
     assert_linearizable(&[compare_and_set(7, 1, false, 1, 2), read(0, 3, 4)]);
-    assert_violated(&[compare_and_set(0, 1, false, 1, 2), read(0, 3, 4)]);
-    assert_violated(&[compare_and_set(7, 1, true, 1, 2)]);
+    assert_not_linearizable(&[compare_and_set(0, 1, false, 1, 2), read(0, 3, 4)]);
+    assert_not_linearizable(&[compare_and_set(7, 1, true, 1, 2)]);
     // Only one of two concurrent compare-and-set operations that expect the same value can succeed.
-    assert_violated(&[compare_and_set(0, 1, true, 1, 10), compare_and_set(0, 2, true, 1, 10)]);
+    assert_not_linearizable(&[compare_and_set(0, 1, true, 1, 10), compare_and_set(0, 2, true, 1, 10)]);
     assert_linearizable(&[compare_and_set(0, 1, true, 1, 10), compare_and_set(0, 2, false, 1, 10)]);
 }
 
@@ -117,7 +117,7 @@ fn compare_and_set_result_must_match_current_value() {
 fn compare_and_set_with_unknown_outcome_may_succeed_or_fail() {
     assert_linearizable(&[with_unknown_outcome(compare_and_set(0, 1, true, 1, 2)), read(1, 3, 4)]);
     assert_linearizable(&[with_unknown_outcome(compare_and_set(0, 1, true, 1, 2)), read(0, 3, 4)]);
-    assert_violated(&[with_unknown_outcome(compare_and_set(7, 1, true, 1, 2)), read(1, 3, 4)]);
+    assert_not_linearizable(&[with_unknown_outcome(compare_and_set(7, 1, true, 1, 2)), read(1, 3, 4)]);
     // A compare-and-set with an unknown outcome can explain why another compare-and-set failed.
     assert_linearizable(&[
         with_unknown_outcome(compare_and_set(0, 1, true, 1, 2)),
@@ -133,7 +133,7 @@ fn unknown_compare_and_sets_that_never_match_do_not_exhaust_the_search() {
     operations.push(write(5, 3, 4));
     assert_linearizable(&operations);
     operations.push(read(6, 5, 6));
-    assert_violated(&operations);
+    assert_not_linearizable(&operations);
 }
 
 #[test]
@@ -176,5 +176,5 @@ fn unobserved_unknown_writes_are_interchangeable() {
     history.extend([read(1, 50, 51), compare_and_set(1, 2, false, 52, 53)]);
     assert_linearizable(&history);
     history.push(read(1, 54, 55));
-    assert_violated(&history);
+    assert_not_linearizable(&history);
 }

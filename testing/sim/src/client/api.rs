@@ -39,7 +39,7 @@ pub enum HttpOutcome {
 
 impl SimClient {
     /// Makes one attempt to send a write over HTTP.
-    pub(super) async fn attempt_over_http(
+    pub(super) async fn attempt_write_over_http(
         &mut self,
         statements: &[Statement],
         (kind, is_atomic): (RequestKind, bool),
@@ -118,7 +118,7 @@ impl SimClient {
 
     /// Reads the rows of `client`, the counters and the total balance from one snapshot. At [`ReadLevel::None`], the
     /// snapshot must include every write that has been acknowledged to this client.
-    pub(super) async fn read_view_over_http(&mut self, client: u64, level: ReadLevel) {
+    pub(super) async fn read_rows_and_totals_over_http(&mut self, client: u64, level: ReadLevel) {
         let is_linearizable = level != ReadLevel::None;
         let min_index = if is_linearizable { 0 } else { self.seen_index };
         let statements = [

@@ -15,7 +15,7 @@ use store::Error;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 
 use super::lists::fill_in_read_results;
-use super::{ATTEMPTS_MAX, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_rejection};
+use super::{ATTEMPTS_MAX, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_definite_rejection};
 use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
 use crate::lists::{self, ListStep, ObservedOutcome};
 use crate::machine::RunningNode;
@@ -55,7 +55,7 @@ enum TransactionOutcome {
 
 impl SimClient {
     /// Decides at random whether the next operation is an interactive transaction.
-    pub(super) fn should_run_interactive(&mut self) -> bool {
+    pub(super) fn should_run_interactive_transaction(&mut self) -> bool {
         // In a mutation run, interactive transactions run only if the mutation targets them, because the extra
         // operations would change which seeds detect the other mutations.
         let is_enabled =
@@ -64,7 +64,7 @@ impl SimClient {
     }
 
     /// Runs one interactive transaction. A transfer is retried after a conflict.
-    pub(super) async fn run_interactive(&mut self) {
+    pub(super) async fn run_interactive_transaction(&mut self) {
         if targets_stale_reads() || self.interactive_rng.one_in(3) {
             self.run_interactive_list_transaction().await;
         } else {
@@ -130,14 +130,14 @@ impl SimClient {
     }
 
     async fn run_interactive_list_transaction(&mut self) {
-        let (id, mut steps) = self.generate_steps();
+        let (id, mut steps) = self.generate_list_transaction();
         // A write on a deposed leader keeps the write lock until it times out, which would lock out the readers.
         if targets_stale_reads() && !self.interactive_rng.one_in(4) {
             steps.retain(|step| matches!(step, ListStep::Read { .. }));
         }
         let begin = self.world.trace.next_logical_time();
         let outcome = match self.begin_transaction().await {
-            Some(open) => self.run_steps(open, &mut steps).await,
+            Some(open) => self.run_list_steps(open, &mut steps).await,
             None => ObservedOutcome::Rejected,
         };
         let end = self.world.trace.next_logical_time();
@@ -150,7 +150,7 @@ impl SimClient {
         });
     }
 
-    async fn run_steps(&mut self, mut open: OpenTransaction, steps: &mut [ListStep]) -> ObservedOutcome {
+    async fn run_list_steps(&mut self, mut open: OpenTransaction, steps: &mut [ListStep]) -> ObservedOutcome {
         for step in steps {
             let statement = workload::list_statements(std::slice::from_ref(step));
             let Some(outcomes) = self
@@ -256,7 +256,7 @@ impl SimClient {
         let is_delivered = open.running.process.is_alive();
         match committed.filter(|_| is_delivered) {
             Some(Ok(outcome)) => return self.record_outcome(outcome),
-            Some(Err(error)) if is_rejection(&error) => {
+            Some(Err(error)) if is_definite_rejection(&error) => {
                 if let Some(entry) = open.transaction.take_entry()
                     && let Some((_, leader)) = self.world.leader()
                 {

@@ -9,7 +9,7 @@ use store::Error;
 use tokio::time::timeout;
 
 use super::api::{HttpOutcome, post_statements};
-use super::{REQUEST_TIMEOUT, SimClient, is_rejection, untrusted_outcome};
+use super::{REQUEST_TIMEOUT, SimClient, is_definite_rejection, untrusted_outcome};
 use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
 use crate::workload;
 
@@ -29,7 +29,7 @@ impl SimClient {
         let statements = workload::write_statements(id, Effect::Row);
         let begin = self.world.trace.next_logical_time();
         let outcome = match self.rng.one_in(2) {
-            true => self.exceed_timeout(statements).await,
+            true => self.send_write_that_times_out(statements).await,
             false => self.cancel_write(statements).await,
         };
         // The write may finish before it can be canceled. Record its index, so that this client's later session
@@ -51,7 +51,7 @@ impl SimClient {
     /// Sends `statements`, followed by [`SLOW_SQL`], to any node with a timeout that is too short for the slow
     /// statement. The request must time out and have no effect, so the outcome is recorded as rejected regardless of
     /// the response.
-    async fn exceed_timeout(&mut self, mut statements: Vec<Statement>) -> Outcome {
+    async fn send_write_that_times_out(&mut self, mut statements: Vec<Statement>) -> Outcome {
         statements.push(Statement::new(SLOW_SQL));
         let (timeout_ms, is_atomic) = (self.rng.between(1, 20), self.rng.one_in(2));
         let path = format!("/db/execute?timeout=3s&db_timeout={timeout_ms}ms&atomic={is_atomic}");
@@ -97,13 +97,13 @@ impl SimClient {
                     "canceling a write returned {is_canceled}, but its result is {result:?}"
                 ));
             }
-            self.world.counts.add_many("writes canceled", is_canceled.into());
+            self.world.counts.add_amount("writes canceled", is_canceled.into());
             result
         };
         match result {
             _ if !running.process.is_alive() => Outcome::Unknown,
             Ok(reply) => untrusted_outcome(&reply, Effect::Row),
-            Err(error) if is_rejection(&error) => Outcome::Rejected,
+            Err(error) if is_definite_rejection(&error) => Outcome::Rejected,
             Err(_) => Outcome::Unknown,
         }
     }

@@ -13,7 +13,7 @@ use crate::workload::{self, IdBase};
 impl SimClient {
     /// Runs one list-append transaction.
     pub(super) async fn run_list_transaction(&mut self) {
-        let (_, steps) = self.generate_steps();
+        let (_, steps) = self.generate_list_transaction();
         if steps.iter().all(|step| matches!(step, ListStep::Read { .. })) {
             self.read_lists(steps).await;
         } else {
@@ -22,7 +22,7 @@ impl SimClient {
     }
 
     /// Generates the ID and the steps of the next transaction.
-    pub(super) fn generate_steps(&mut self) -> (WriteId, Vec<ListStep>) {
+    pub(super) fn generate_list_transaction(&mut self) -> (WriteId, Vec<ListStep>) {
         self.list_transaction_count += 1;
         let mut values = self.sequence;
         let mut value = || {

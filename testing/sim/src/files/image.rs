@@ -4,7 +4,7 @@
 //! new size persists but the data does not, the gap reads as zeros. For example, an unsynced 1,024-byte overwrite can
 //! survive completely, not at all, or in just one of its two sectors.
 
-use crate::bit_rot::{BITS_MAX, BLOCK_BYTES, CorruptionKind};
+use crate::bit_rot::{BLOCK_BYTES, CorruptionKind, FLIPPED_BITS_MAX};
 use crate::rng::SeededRng;
 
 /// The unit in which unsynced data persists.
@@ -92,7 +92,7 @@ impl FileImage {
             CorruptionKind::BitFlips if size == 0 => return false,
             CorruptionKind::BitFlips => {
                 let start = rng.index(size);
-                for _ in 0..=rng.below(BITS_MAX) {
+                for _ in 0..=rng.below(FLIPPED_BITS_MAX) {
                     let offset = (start + rng.index(64)).min(size - 1);
                     self.current[offset] ^= 1 << rng.below(8);
                 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::rng::SeededRng;
 
 /// The bandwidth of a healthy route, 100 MB/s.
-const BYTES_PER_MS: usize = 100_000;
+const BANDWIDTH_BYTES_PER_MS: usize = 100_000;
 
 /// The one-way network path from one machine to another.
 #[derive(Debug, Clone)]
@@ -55,7 +55,7 @@ impl Route {
         } else {
             Duration::ZERO
         };
-        let transfer = Duration::from_millis((bytes / BYTES_PER_MS) as u64);
+        let transfer = Duration::from_millis((bytes / BANDWIDTH_BYTES_PER_MS) as u64);
         (self.latency + Duration::from_micros(jitter) + transfer) * self.slowdown + retransmission
     }
 }

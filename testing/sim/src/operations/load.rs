@@ -13,7 +13,7 @@ use store::Error;
 use store::node::load::LoadRequest;
 
 use super::{REQUEST_TIMEOUT, await_response, backup, describe_response, wait_until_readable};
-use crate::client::{first_error, is_rejection};
+use crate::client::{first_error, is_definite_rejection};
 use crate::lists::ObservedOutcome;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
@@ -47,7 +47,7 @@ struct LoadData {
 }
 
 /// Loads SQL text. Either all or none of its rows must be present afterward.
-pub async fn load_text(world: &World, rng: &mut SeededRng) {
+pub async fn load_sql_text(world: &World, rng: &mut SeededRng) {
     let Some((_, leader)) = world.leader() else { return };
     let rows = rng.between(1, 30);
     let is_invalid = rng.one_in(4);
@@ -136,7 +136,9 @@ pub async fn run_boot_import(world: &World, machine: MachineId, rng: &mut Seeded
     };
     let outcome = match &response {
         Some(Ok(())) => ObservedOutcome::Committed,
-        Some(Err(error)) if is_rejection(error) || matches!(error, Error::Membership(_)) => ObservedOutcome::Rejected,
+        Some(Err(error)) if is_definite_rejection(error) || matches!(error, Error::Membership(_)) => {
+            ObservedOutcome::Rejected
+        }
         Some(Err(_)) | None => ObservedOutcome::Unknown,
     };
     let summary = response.map(|response| response.map_or_else(|error| error.to_string(), |()| "done".to_owned()));
@@ -290,7 +292,7 @@ impl LoadData {
             );
             match response {
                 Some(Ok(reply)) => return Some(self.outcome_from_reply(&reply, may_be_corrupt, is_certain)),
-                Some(Err(error)) if is_rejection(&error) => tokio::time::sleep(rng.millis(5, 200)).await,
+                Some(Err(error)) if is_definite_rejection(&error) => tokio::time::sleep(rng.millis(5, 200)).await,
                 Some(Err(_)) | None if self.key.is_none() => return Some(ObservedOutcome::Unknown),
                 Some(Err(_)) | None => {
                     is_certain = false;

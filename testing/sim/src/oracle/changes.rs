@@ -77,7 +77,7 @@ impl Grammar {
         }
         match &table.parent {
             Some(parent) if column.name.starts_with('p') => match self.rng.below(8) {
-                0 => self.small_integer().to_string(),
+                0 => self.pick_small_integer().to_string(),
                 1 => "NULL".to_owned(),
                 nth => format!("(SELECT id FROM {parent} ORDER BY id LIMIT 1 OFFSET {nth})"),
             },
@@ -96,7 +96,7 @@ impl Grammar {
             conflict
         };
         let head = format!("INSERT {conflict}INTO {}({})", table.name, join_column_names(&columns));
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         let (with, source_columns, from) = match self.rng.below(3) {
             0 => {
                 self.record_kind("recursive cte");
@@ -237,7 +237,7 @@ impl Grammar {
 
     fn generate_fts_dml(&mut self, name: &str) -> Statement {
         self.record_kind("fts5");
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         let word = small % 8;
         Statement::new(match self.rng.below(12) {
             0..4 => format!(
@@ -261,7 +261,7 @@ impl Grammar {
 
     fn generate_rtree_dml(&mut self, name: &str) -> Statement {
         self.record_kind("rtree");
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         Statement::new(match self.rng.below(7) {
             0..3 => format!(
                 "INSERT OR REPLACE INTO {name}(id, x0, x1, y0, y1) VALUES({small}, {small}, {small} + 3, random() % 50, 60)"

@@ -7,7 +7,7 @@ use command::entry::SettingsChange;
 use command::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
 
-use crate::client::is_rejection;
+use crate::client::is_definite_rejection;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::oracle::grammar::GeneratedRequest;
@@ -125,12 +125,12 @@ impl OracleClient {
     fn record_reply(&mut self, request: &GeneratedRequest, reply: WriteReply) {
         let counts = &self.world.counts;
         counts.add("acknowledged");
-        counts.add_many("statements", request.statements.len() as u64);
+        counts.add_amount("statements", request.statements.len() as u64);
         for kind in &request.kinds {
             counts.add(kind);
         }
         let errors = reply_errors(&reply);
-        counts.add_many("failed statements", errors.len() as u64);
+        counts.add_amount("failed statements", errors.len() as u64);
         self.world.oracle.grammar.lock().record_errors(request, &errors);
         let text: Vec<&str> = request
             .statements
@@ -201,7 +201,7 @@ impl OracleClient {
                 }
                 AttemptResult::Rejected
             }
-            Err(error) if is_rejection(&error) => AttemptResult::Rejected,
+            Err(error) if is_definite_rejection(&error) => AttemptResult::Rejected,
             Err(_) => AttemptResult::Unknown,
         }
     }
@@ -217,7 +217,7 @@ impl OracleClient {
             return;
         }
         match read_database_contents(&running) {
-            Ok(Some(sample)) if running.process.is_alive() => self.world.oracle.record_sample(sample),
+            Ok(Some(sample)) if running.process.is_alive() => self.world.oracle.record_hash_sample(sample),
             Err(error) if running.process.is_alive() && !running.process.may_stop() => {
                 self.world.fail(format!(
                     "could not read the content of {}: {error}",

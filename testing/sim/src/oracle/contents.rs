@@ -24,7 +24,7 @@ impl DatabaseContents {
     pub fn read(query: QueryFn<'_>) -> Result<DatabaseContents, String> {
         let mut contents = DatabaseContents::default();
         for sql in SETTINGS_PRAGMAS.iter().chain([&SCHEMA_SQL]) {
-            contents.add_query(query, sql)?;
+            contents.add_query_result(query, sql)?;
         }
         for table in query(LIST_TABLES_SQL)? {
             let table_name = format_cell(&table, 0);
@@ -40,12 +40,12 @@ impl DatabaseContents {
                 ),
                 _ => format!("SELECT rowid, * FROM \"{name}\" NOT INDEXED ORDER BY rowid"),
             };
-            contents.add_query(query, &sql)?;
+            contents.add_query_result(query, &sql)?;
         }
         Ok(contents)
     }
 
-    fn add_query(&mut self, query: QueryFn<'_>, sql: &str) -> Result<(), String> {
+    fn add_query_result(&mut self, query: QueryFn<'_>, sql: &str) -> Result<(), String> {
         let rows = query(sql).map_err(|error| format!("{sql}: {error}"))?;
         self.0.push((sql.to_owned(), rows));
         Ok(())

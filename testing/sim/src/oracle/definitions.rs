@@ -204,7 +204,7 @@ impl Grammar {
         sql += ")";
         if self.rng.one_in(3) {
             self.record_kind("partial index");
-            sql += &format!(" WHERE {other} IS NOT NULL AND {one} > {}", self.small_integer());
+            sql += &format!(" WHERE {other} IS NOT NULL AND {one} > {}", self.pick_small_integer());
         }
         self.model.indexes.push(name.clone());
         self.created.push(name);
@@ -243,7 +243,7 @@ impl Grammar {
             .model
             .pick_table(&mut self.rng, |other| other.is_ordinary() && other.name != table.name);
         let column = format!("{prefix}{}", self.rng.pick(&table.columns).name);
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match (self.rng.below(7), other) {
             (0, _) => {
                 self.record_kind("raise");

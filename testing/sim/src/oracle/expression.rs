@@ -45,12 +45,12 @@ impl Grammar {
     }
 
     /// Picks a small positive integer.
-    pub fn small_integer(&mut self) -> u64 {
+    pub fn pick_small_integer(&mut self) -> u64 {
         self.rng.between(1, 24)
     }
 
     fn generate_integer(&mut self) -> String {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match self
             .rng
             .weighted(&[(18, 0), (4, 1), (2, 2), (1, 3), (2, 4), (1, 5), (1, 6)])
@@ -102,7 +102,7 @@ impl Grammar {
     }
 
     fn generate_text(&mut self) -> String {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match self.rng.weighted(&[(12, 0), (3, 1), (3, 2), (3, 3), (1, 4), (1, 5)]) {
             0 => format!("'word{}'", small % 8),
             1 => {
@@ -123,7 +123,7 @@ impl Grammar {
     }
 
     fn generate_real(&mut self) -> String {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match self.rng.weighted(&[(6, 0), (2, 1), (1, 2), (1, 3)]) {
             0 => format!("{small}.25"),
             1 => {
@@ -139,7 +139,7 @@ impl Grammar {
     }
 
     fn generate_blob(&mut self) -> String {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match self.rng.below(3) {
             0 => format!("x'{small:02x}ff'"),
             1 => {
@@ -157,7 +157,7 @@ impl Grammar {
             return self.generate_value(kind);
         }
         let name = format!("{prefix}{}", self.rng.pick(columns).name);
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match kind {
             ColumnType::Integer => match self.rng.below(5) {
                 0 => format!("length({name})"),
@@ -184,7 +184,7 @@ impl Grammar {
             return "1".to_owned();
         }
         let name = format!("{prefix}{}", self.rng.pick(columns).name);
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match self.rng.below(9) {
             0 => format!("{name} = {small}"),
             1 => format!("{name} > {small}"),

@@ -166,7 +166,7 @@ impl Grammar {
             4 => vec![self.generate_multi_statement()],
             5 => vec![self.generate_maintenance_statement()],
             6 => self.generate_failing_request(),
-            7 => self.insert_child_first(&mut is_atomic),
+            7 => self.generate_child_first_inserts(&mut is_atomic),
             _ => vec![self.generate_parameterized_statement()],
         };
         GeneratedRequest {
@@ -293,7 +293,7 @@ impl Grammar {
         };
         let is_named = sql.contains(":v");
         let value = self.parameter_value(column.kind);
-        let key = Value::Integer(self.small_integer().cast_signed());
+        let key = Value::Integer(self.pick_small_integer().cast_signed());
         let mut parameters = if is_named {
             vec![Parameter::named("k", key), Parameter::named("v", value)]
         } else {
@@ -310,7 +310,7 @@ impl Grammar {
     }
 
     fn parameter_value(&mut self, kind: ColumnType) -> Value {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         match kind {
             ColumnType::Integer => Value::Integer(small.cast_signed() - 3),
             ColumnType::Text => Value::Text(format!("bound{small}")),
@@ -321,7 +321,7 @@ impl Grammar {
     }
 
     fn generate_maintenance_statement(&mut self) -> Statement {
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         let table = self.model.pick_table(&mut self.rng, |table| table.is_ordinary());
         let table = table.map_or("audit".to_owned(), |table| table.name);
         match self.rng.below(12) {
@@ -354,7 +354,7 @@ impl Grammar {
                 Statement::new(format!("PRAGMA foreign_key_list({table})"))
             }
             8 => Statement::new(self.generate_setting_pragma()),
-            9 if self.foreign_keys => self.drop_with_foreign_keys_off(),
+            9 if self.foreign_keys => self.generate_drop_with_foreign_keys_off(),
             _ => {
                 self.record_kind("maintenance");
                 Statement::new("DELETE FROM audit WHERE id < (SELECT max(id) FROM audit) - 40")
@@ -363,7 +363,7 @@ impl Grammar {
     }
 
     /// Generates SQL that disables foreign keys, and then drops a parent table followed by its child tables.
-    fn drop_with_foreign_keys_off(&mut self) -> Statement {
+    fn generate_drop_with_foreign_keys_off(&mut self) -> Statement {
         self.record_kind("setting");
         let Some(parent) = self.model.pick_table(&mut self.rng, |table| table.has_id_column()) else {
             return Statement::new(self.generate_setting_pragma());
@@ -393,7 +393,7 @@ impl Grammar {
     /// violation.
     fn generate_failing_statement(&mut self) -> Statement {
         self.record_kind("failing");
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         let table = self.model.pick_table(&mut self.rng, |table| table.is_ordinary());
         let table = table.map_or("audit".to_owned(), |table| table.name);
         Statement::new(match self.rng.below(12) {
@@ -414,7 +414,7 @@ impl Grammar {
 
     /// Generates statements that insert a child row before its parent row. Sometimes the parent row is not inserted at
     /// all.
-    fn insert_child_first(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
+    fn generate_child_first_inserts(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
         let parent = self.model.pick_table(&mut self.rng, |table| table.parent.is_some());
         let Some(child) = parent else {
             return vec![self.generate_dml()];
@@ -424,7 +424,7 @@ impl Grammar {
         let parent = child.parent.clone().unwrap_or_default();
         let column = child.columns.iter().find(|column| column.name.starts_with('p'));
         let column = column.map_or("p".to_owned(), |column| column.name.clone());
-        let id = 1000 + self.small_integer();
+        let id = 1000 + self.pick_small_integer();
         let mut statements = Vec::new();
         if self.rng.one_in(2) {
             statements.push(Statement::new("PRAGMA defer_foreign_keys = ON"));

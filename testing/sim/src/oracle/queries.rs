@@ -10,7 +10,7 @@ impl Grammar {
     /// Generates a SELECT.
     pub(super) fn generate_select(&mut self) -> Statement {
         self.record_kind("query");
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         let table = self.model.pick_table(&mut self.rng, |table| {
             !matches!(table.kind, TableKind::Fts | TableKind::Rtree)
         });
@@ -81,7 +81,7 @@ impl Grammar {
     fn generate_virtual_table_select(&mut self) -> Option<String> {
         let is_virtual = |table: &TableModel| matches!(table.kind, TableKind::Fts | TableKind::Rtree);
         let TableModel { name, kind: shape, .. } = self.model.pick_table(&mut self.rng, is_virtual)?;
-        let small = self.small_integer();
+        let small = self.pick_small_integer();
         Some(match shape {
             TableKind::Fts => {
                 self.record_kind("fts5");

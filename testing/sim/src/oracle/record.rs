@@ -92,7 +92,7 @@ impl Oracle {
     }
 
     /// Records a sample of a node's content.
-    pub fn record_sample(&self, sample: ContentSample) {
+    pub fn record_hash_sample(&self, sample: ContentSample) {
         self.recording.lock().samples.push(sample);
     }
 
@@ -102,9 +102,9 @@ impl Oracle {
         // entries on this thread, and those entries must not be recorded.
         set_batch_listener(|_| ());
         let recording = self.recording.lock();
-        counts.add_many("entries", recording.entries.len() as u64);
-        counts.add_many("batches", recording.batches);
-        counts.add_many("multi-entry batches", recording.multi_entry_batches);
+        counts.add_amount("entries", recording.entries.len() as u64);
+        counts.add_amount("batches", recording.batches);
+        counts.add_amount("multi-entry batches", recording.multi_entry_batches);
         crate::oracle::compare::check_recording(&recording, foreign_keys, counts)
     }
 }
@@ -116,7 +116,7 @@ impl Recording {
         for entry in batch {
             let applied = AppliedEntry {
                 term: entry.position.term,
-                write: write_request_of(&entry.body),
+                write: extract_write_request(&entry.body),
                 foreign_keys: foreign_keys_change(&entry.body),
             };
             let index = entry.position.index;
@@ -129,7 +129,7 @@ impl Recording {
     }
 }
 
-fn write_request_of(body: &EntryBody) -> Option<WriteRequest> {
+fn extract_write_request(body: &EntryBody) -> Option<WriteRequest> {
     match body {
         EntryBody::Blank | EntryBody::Membership(_) => None,
         EntryBody::Command(command) => match &command.action {

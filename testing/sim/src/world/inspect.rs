@@ -70,10 +70,10 @@ impl World {
             .map(|machine| machine.id)
             .collect();
         for (machine, status, ..) in &statuses {
-            self.track_corruption_spread(machine, status, &sources);
+            self.track_inherited_corruption(machine, status, &sources);
         }
         for (machine, status, ..) in &statuses {
-            if status.health.quarantine.is_some() && !machine.is_suspect() && machine.rediscover_corruption() {
+            if status.health.quarantine.is_some() && !machine.is_suspect() && machine.recheck_page_corruption() {
                 self.counts.add("corruption rediscovered");
             }
         }
@@ -106,7 +106,7 @@ impl World {
 
     /// Marks a machine's database as suspect (possibly corrupt or diverged) if it was just replaced and may have come
     /// from a leader with a suspect database. `sources` lists the current and recent leaders.
-    fn track_corruption_spread(&self, machine: &Machine, status: &NodeStatus, sources: &[MachineId]) {
+    fn track_inherited_corruption(&self, machine: &Machine, status: &NodeStatus, sources: &[MachineId]) {
         let generation = corruption::active_generation(status).map(|generation| (status.peer.id, generation));
         let mut all = self.observed.lock();
         let observed = all.entry(machine.id).or_default();
@@ -217,14 +217,14 @@ impl World {
             }
         }
         let resyncs = health.resyncs.saturating_sub(observed.resyncs);
-        self.counts.add_many("resyncs", resyncs);
+        self.counts.add_amount("resyncs", resyncs);
         if resyncs > 0 && machine.clear_wal_corruption() {
             // Record the time, because other nodes may still raise alarms about this corruption for a while.
             self.record_corruption();
         }
         let verified = health.content.map_or(0, |mark| mark.index);
         self.counts
-            .add_many("verifications", u64::from(verified > observed.verified_index));
+            .add_amount("verifications", u64::from(verified > observed.verified_index));
         (observed.quarantines, observed.resyncs, observed.verified_index) =
             (health.quarantines, health.resyncs, verified);
     }

@@ -75,7 +75,7 @@ fn either_rule_retains_a_backup_and_the_latest_never_expires() {
 }
 
 #[test]
-fn bucket_clock_overrides_timestamps_in_names() {
+fn expiry_uses_bucket_modification_times_instead_of_names() {
     // The backup dated January 30 in its name was stored before the backup dated January 3.
     let found = [make_backup(1, 1), make_backup(30, 2), make_backup(3, 3)];
     assert_eq!(

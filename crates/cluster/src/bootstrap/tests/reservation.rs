@@ -125,7 +125,7 @@ fn invalid_voter_set_is_rejected() {
 }
 
 #[test]
-fn coordinator_yields_to_smaller_rival_until_initializing() {
+fn coordinator_yields_to_smaller_incarnation_unless_initializing() {
     let own = make_attempt(1, &[2, 3]);
     let mut reservation = make_reserved_node(2, own.clone());
     assert!(!reservation.decide_release(release_request(2, 1, 3), false).0);
@@ -417,7 +417,7 @@ impl World {
     }
 }
 
-fn generate_steps() -> impl Strategy<Value = Vec<Step>> {
+fn generate_list_transaction() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         // Pick one or two nodes. Larger sets usually have the same coordinator, so they produce fewer competing
         // attempts.
@@ -437,7 +437,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1500))]
 
     #[test]
-    fn two_clusters_never_share_an_incarnation(steps in generate_steps()) {
+    fn two_clusters_never_share_an_incarnation(steps in generate_list_transaction()) {
         let mut world = World::new();
         let mut granted = BTreeMap::new();
         for step in &steps {

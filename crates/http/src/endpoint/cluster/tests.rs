@@ -140,7 +140,7 @@ async fn readyz_lists_each_check() {
 }
 
 #[tokio::test]
-async fn operator_endpoints_on_a_single_node_succeed_or_explain_the_rejection() {
+async fn single_node_serves_operator_endpoints_but_rejects_resync() {
     let server = TestServer::start_leader().await;
     let json = |body: &str| serde_json::from_str::<serde_json::Value>(body).unwrap();
     let verified = server.post("/quorlite/verify", "").await;

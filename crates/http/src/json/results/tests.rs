@@ -565,7 +565,7 @@ fn infinity_after_rows_are_sent_closes_the_element() {
 }
 
 #[test]
-fn large_row_is_rendered_in_small_chunks_with_the_same_bytes() {
+fn large_row_is_chunked_without_changing_its_json() {
     // A large value is encoded in fixed-size parts. The length of this pattern is odd, so the boundaries between parts
     // fall at every byte position of its multibyte characters.
     let value = ["a<é€😀\u{2028}".as_bytes(), b"\xe2\x80\xff"].concat().repeat(4000);

@@ -72,7 +72,7 @@ async fn every_attempt_returns_the_same_results_and_writes_once() {
 }
 
 #[tokio::test]
-async fn a_clients_own_key_works_and_cannot_be_reused() {
+async fn client_key_deduplicates_retries_and_rejects_a_different_request() {
     let server = start_server().await;
     for (value, status) in [(1, 200), (1, 200), (2, 422)] {
         let body = json!({ "requests": [execute(&format!("INSERT INTO t VALUES({value})"))] }).to_string();
@@ -99,7 +99,7 @@ async fn a_transaction_within_one_request_commits_once() {
 }
 
 #[tokio::test]
-async fn a_late_attempt_cannot_apply_a_write_that_the_client_saw_skipped() {
+async fn delayed_attempt_cannot_apply_a_write_reported_as_skipped() {
     let server = start_server().await;
     // A read inside a transaction is not logged, so the attempts can take different branches.
     let steps = [
@@ -126,7 +126,7 @@ async fn a_late_attempt_cannot_apply_a_write_that_the_client_saw_skipped() {
 }
 
 #[tokio::test]
-async fn a_repeated_statement_aborts_an_open_transaction() {
+async fn resent_statement_aborts_an_open_transaction() {
     let server = start_server().await;
     let baton = post_pipeline(&server, &Value::Null, json!([execute("BEGIN")])).await["baton"].clone();
     let body = json!({ "baton": baton, "requests": [execute("INSERT INTO t VALUES(1)")] });
@@ -159,7 +159,7 @@ async fn a_resent_commit_reports_its_true_outcome() {
 }
 
 #[tokio::test]
-async fn resolving_a_request_executes_nothing() {
+async fn resolve_attempt_returns_only_stored_results() {
     let server = start_server().await;
     let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
     let first = send_pipeline(&server, "applied", "first", &body).await;
@@ -187,7 +187,7 @@ async fn a_temporary_failure_stops_the_whole_request() {
 }
 
 #[tokio::test]
-async fn resolving_a_write_requires_the_execute_permission() {
+async fn resolve_attempt_for_a_write_requires_the_execute_permission() {
     let server = TestServer::with_users(r#"[{"username": "*", "perms": ["query"]}]"#);
     let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
     let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;

@@ -5,7 +5,7 @@ use super::*;
 /// Truncates the stream of `events` at every possible byte offset, and checks which events are forwarded and where the
 /// feed resumes. Each event is paired with the ID from which the feed resumes after that event, or with `None` if the
 /// feed cannot be resumed there.
-fn check_every_cut(content_type: &'static str, events: &[(&str, Option<&str>)]) {
+fn check_truncation_at_every_byte(content_type: &'static str, events: &[(&str, Option<&str>)]) {
     let text: String = events.iter().map(|(event, _)| *event).collect();
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
     for (cut, chunk_bytes) in (0..=text.len()).flat_map(|cut| [(cut, 1), (cut, 7), (cut, 1000)]) {
@@ -38,7 +38,7 @@ fn check_every_cut(content_type: &'static str, events: &[(&str, Option<&str>)]) 
 
 #[test]
 fn server_sent_events_resume_after_the_last_complete_write() {
-    check_every_cut(
+    check_truncation_at_every_byte(
         "text/event-stream",
         &[
             ("retry: 1000\nid: a-1\n\n", Some("a-1")),
@@ -52,7 +52,7 @@ fn server_sent_events_resume_after_the_last_complete_write() {
 
 #[test]
 fn json_lines_resume_after_the_last_complete_write() {
-    check_every_cut(
+    check_truncation_at_every_byte(
         "application/jsonl",
         &[
             ("{\"id\":\"a-1\",\"through\":1}\n", Some("a-1")),

@@ -445,7 +445,7 @@ impl Column {
         }
     }
 
-    fn observe_cell(&mut self, cell: &Field<'_>) {
+    fn infer_type_from_cell(&mut self, cell: &Field<'_>) {
         let (kind, text, is_exact) = match cell {
             Field::Typed(CellValue::Null) => return,
             Field::Untyped(text) if is_missing_marker(text) => return,
@@ -578,7 +578,7 @@ impl ImportPlan {
                     Field::Typed(cell) => cell.to_text("NULL").len(),
                 } as u64;
                 if !is_null_marker(cell, source.null.as_deref()) {
-                    column.observe_cell(cell);
+                    column.infer_type_from_cell(cell);
                 }
             }
         }

@@ -461,7 +461,7 @@ enum QuoteState {
 ///
 /// - A quoted cell is never closed, or text follows its closing quote.
 /// - A cell is quoted although it contains no tab, line break, comma, space or quote, it is not
-///   [ambiguous](export::is_ambiguous), and the header is not quoted.
+///   [ambiguous](export::is_ambiguous_unquoted), and the header is not quoted.
 /// - A quoted cell spans lines although every line has the same number of tabs.
 fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
     let mut state = QuoteState::Start;
@@ -501,7 +501,7 @@ fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
                     if !needs_quotes
                         && lines > 0
                         && !has_quoted_header
-                        && !str::from_utf8(&content).is_ok_and(export::is_ambiguous) =>
+                        && !str::from_utf8(&content).is_ok_and(export::is_ambiguous_unquoted) =>
                 {
                     return Ok(false);
                 }

@@ -209,7 +209,7 @@ db = sqlite3.connect('app.db'); db.executescript('PRAGMA journal_mode=WAL; CREAT
 }
 
 #[test]
-fn an_interrupted_import_is_not_started_on_another_machine() {
+fn other_machines_wait_until_an_interrupted_import_is_completed() {
     let node = Node::start();
     let (mut ada, mut bob) = (Machine::new(&node, "ada"), Machine::new(&node, "bob"));
     bob.run_python(&[], "");

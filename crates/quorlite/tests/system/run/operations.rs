@@ -89,7 +89,7 @@ fn a_takeover_closes_forwarded_connections_to_the_former_owner() {
 }
 
 #[test]
-fn the_port_of_the_application_is_not_used_for_the_cluster() {
+fn port_flag_does_not_override_the_cluster_port() {
     let node = Node::start();
     let mut ada = Machine::new(&node, "ada");
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));

@@ -4,7 +4,7 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use super::generate::{Action, Effect, Statement, TRAILING_COMMENT};
-use super::{Observed, Response};
+use super::{ObservedResult, Response};
 use crate::server::TestServer;
 use crate::websockets::{Socket, open_authenticated_stream, send_and_receive};
 
@@ -37,7 +37,7 @@ impl FrontEnd {
 
     /// Clears the fields of the oracle's `response` that this front end does not report, e.g. the last rowid, so that
     /// the two responses can be compared.
-    pub fn hide_unreported(self, response: &mut Response) {
+    pub fn clear_unreported_fields(self, response: &mut Response) {
         let Response::Results(results) = response else { return };
         for result in results.iter_mut().filter(|_| !self.is_libsql()) {
             if result.changes.is_some() && !result.columns.is_empty() {
@@ -111,10 +111,10 @@ impl Client {
         };
         let response = node.post("/db/transaction", &json!({"mode": mode}).to_string()).await;
         self.token = Some(response.json()["transaction"].as_str().unwrap().to_owned());
-        Response::Results(vec![Observed::default()])
+        Response::Results(vec![ObservedResult::default()])
     }
 
-    async fn run_native(&mut self, node: &TestServer, statements: &[Statement]) -> Vec<Observed> {
+    async fn run_native(&mut self, node: &TestServer, statements: &[Statement]) -> Vec<ObservedResult> {
         let encode = |statement: &Statement| {
             let arguments = statement.arguments.iter();
             let values = arguments.map(|(name, value)| name.map_or(value.clone(), |name| json!({name: value})));
@@ -144,7 +144,7 @@ impl Client {
             let has_counters = observed.error.is_none() && !statement.sql.to_lowercase().contains("returning");
             let counter = |name: &str| has_counters.then(|| result[name].as_i64().unwrap_or(0));
             let has_rowid = statement.effect == Effect::Insert && self.front_end == FrontEnd::Session;
-            Observed {
+            ObservedResult {
                 changes: counter("rows_affected").filter(|_| reports_changes(statement)),
                 rowid: counter("last_insert_id").filter(|_| has_rowid),
                 ..observed
@@ -160,7 +160,7 @@ impl Client {
     }
 
     /// Runs one statement, or a batch in the form that `@libsql/client` uses.
-    async fn run_libsql(&mut self, node: &TestServer, statements: &[Statement]) -> Vec<Observed> {
+    async fn run_libsql(&mut self, node: &TestServer, statements: &[Statement]) -> Vec<ObservedResult> {
         let ok = |step: usize| json!({"type": "ok", "step": step});
         let to_step = |(at, each)| json!({"stmt": encode_libsql(each), "condition": usize::checked_sub(at, 1).map(ok)});
         let mut steps: Vec<Value> = statements.iter().enumerate().map(to_step).collect();
@@ -273,15 +273,15 @@ fn encode_libsql(statement: &Statement) -> Value {
     json!({"sql": statement.sql, "args": positional, "named_args": named})
 }
 
-fn parse_libsql_result(result: &Value, statement: &Statement) -> Observed {
+fn parse_libsql_result(result: &Value, statement: &Statement) -> ObservedResult {
     if let Some(message) = result["message"].as_str() {
         let code = result["extended_code"].as_str().unwrap_or_default();
         let message = message
             .trim_start_matches("SQLite error: ")
             .trim_start_matches("SQL input error: ");
-        return Observed {
+        return ObservedResult {
             error: Some((code.to_owned(), message.to_owned())),
-            ..Observed::default()
+            ..ObservedResult::default()
         };
     }
     let parse_cell = |cell: &Value| match cell["type"].as_str() {
@@ -290,7 +290,7 @@ fn parse_libsql_result(result: &Value, statement: &Statement) -> Observed {
     };
     let rows = result["rows"].as_array().unwrap().iter();
     let changes = result["affected_row_count"].as_i64();
-    Observed {
+    ObservedResult {
         columns: names(&result["cols"]).into_iter().flatten().collect(),
         rows: rows
             .map(|row| row.as_array().unwrap().iter().map(parse_cell).collect())
@@ -301,17 +301,17 @@ fn parse_libsql_result(result: &Value, statement: &Statement) -> Observed {
     }
 }
 
-pub fn parse_native_result(result: &Value) -> Observed {
+pub fn parse_native_result(result: &Value) -> ObservedResult {
     if let Some(message) = result["error"].as_str() {
         let code = result["sqlite_code"].as_str().unwrap_or_default();
-        return Observed {
+        return ObservedResult {
             error: Some((code.to_owned(), message.to_owned())),
-            ..Observed::default()
+            ..ObservedResult::default()
         };
     }
-    Observed {
+    ObservedResult {
         columns: serde_json::from_value(result["columns"].clone()).unwrap_or_default(),
         rows: serde_json::from_value(result["values"].clone()).unwrap_or_default(),
-        ..Observed::default()
+        ..ObservedResult::default()
     }
 }

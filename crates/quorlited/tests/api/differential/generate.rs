@@ -76,7 +76,7 @@ const SYNTAX_ERRORS: &[&str] = &[
 ];
 const SAVEPOINTS: &str = "<SAVEPOINT|SAVEPOINT|RELEASE|RELEASE SAVEPOINT|ROLLBACK TO|ROLLBACK TRANSACTION TO SAVEPOINT> \
                           <a|A|\"a\"|[b]|'B'>";
-const ENDS: &str = "<COMMIT|COMMIT|END TRANSACTION|ROLLBACK>";
+const COMMIT_OR_ROLLBACK: &str = "<COMMIT|COMMIT|END TRANSACTION|ROLLBACK>";
 
 /// The kind of write that a statement performs, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,13 +158,15 @@ impl Generator {
             (0, false) if has_session => Action::Begin(""),
             // Send COMMIT or ROLLBACK outside a transaction. Without a session, the server handles that statement as a
             // write, so generate it only if the client can take the write lock.
-            (2, true) if has_session || constraints.may_write => Action::Execute(self.expand(&[ENDS], Effect::None)),
-            (1..=3, false) => Action::Execute(self.expand(&[ENDS], Effect::None)),
+            (2, true) if has_session || constraints.may_write => {
+                Action::Execute(self.expand(&[COMMIT_OR_ROLLBACK], Effect::None))
+            }
+            (1..=3, false) => Action::Execute(self.expand(&[COMMIT_OR_ROLLBACK], Effect::None)),
             (3, true) if has_session => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
             (4..=6, false) => Action::Execute(self.expand(&[SAVEPOINTS], Effect::None)),
             (4 | 5, true) => self.next_batch(constraints, modes),
             (7, _) if has_session => Action::Execute(self.expand(SETTINGS, Effect::None)),
-            (8, _) if constraints.front_end.is_libsql() => Action::Describe(self.next_described()),
+            (8, _) if constraints.front_end.is_libsql() => Action::Describe(self.next_sql_to_describe()),
             // Outside a transaction, the server handles an invalid statement as a write, so generate one only if the
             // client can take the write lock.
             (9, _) if constraints.may_write => Action::Execute(self.expand(SYNTAX_ERRORS, Effect::None)),
@@ -177,7 +179,7 @@ impl Generator {
     pub fn next_script_statement(&mut self, is_autocommit: bool) -> Statement {
         match (self.below(16), is_autocommit) {
             (0..=2, true) => self.expand(&["<BEGIN|BEGIN|BEGIN IMMEDIATE|SAVEPOINT a>"], Effect::None),
-            (0, false) => self.expand(&[ENDS], Effect::None),
+            (0, false) => self.expand(&[COMMIT_OR_ROLLBACK], Effect::None),
             (1, false) => self.expand(&["SAVEPOINT a", "SAVEPOINT a", "<ROLLBACK TO|RELEASE> a"], Effect::None),
             (3 | 4, _) => self.expand(SETTINGS, Effect::None),
             (5 | 6, _) => self.expand(&[COUNTER_QUERY, QUERIES[1], "PRAGMA foreign_keys"], Effect::None),
@@ -206,7 +208,7 @@ impl Generator {
         }
     }
 
-    fn next_described(&mut self) -> String {
+    fn next_sql_to_describe(&mut self) -> String {
         let templates = [
             "SELECT *, ?, :a, ?5, @b, :a FROM <extra|recent|parent>",
             "INSERT INTO extra(a) VALUES($1) RETURNING *",

@@ -6,11 +6,11 @@ use rusqlite::{Connection, ffi};
 use serde_json::{Value, json};
 
 use super::generate::{Action, Effect, Statement};
-use super::{Observed, Response};
+use super::{ObservedResult, Response};
 
 /// SQL that makes a connection reload the schema and the query planner statistics. In an open transaction, it also
 /// starts the transaction's read snapshot.
-const REFRESH: &str = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0; PRAGMA user_version";
+const REFRESH_SQL: &str = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0; PRAGMA user_version";
 
 pub struct Oracle {
     clients: Vec<OracleClient>,
@@ -89,7 +89,7 @@ impl Oracle {
         })
     }
 
-    fn begin(&mut self, id: usize, mode: &str) -> Observed {
+    fn begin(&mut self, id: usize, mode: &str) -> ObservedResult {
         let takes_lock = ["IMMEDIATE", "EXCLUSIVE"].contains(&mode);
         let connection = &self.clients[id].connection;
         let begun = connection.execute_batch(&format!("BEGIN {}", if takes_lock { mode } else { "" }));
@@ -97,13 +97,13 @@ impl Oracle {
         if takes_lock {
             self.writer = Some(id);
         }
-        begun.map_or_else(|error| observe_error(&error), |()| Observed::default())
+        begun.map_or_else(|error| observe_error(&error), |()| ObservedResult::default())
     }
 
-    pub fn execute(&mut self, id: usize, statement: &Statement) -> Observed {
+    pub fn execute(&mut self, id: usize, statement: &Statement) -> ObservedResult {
         let client = &mut self.clients[id];
         if client.snapshot.is_none() {
-            client.connection.execute_batch(REFRESH).unwrap();
+            client.connection.execute_batch(REFRESH_SQL).unwrap();
         }
         let is_write = || {
             client
@@ -141,7 +141,7 @@ impl Oracle {
     }
 
     fn describe(&self, id: usize, sql: &str) -> Response {
-        self.observer.execute_batch(REFRESH).unwrap();
+        self.observer.execute_batch(REFRESH_SQL).unwrap();
         let client = &self.clients[id];
         let connection = client.snapshot.map_or(&self.observer, |_| &client.connection);
         match connection.prepare(sql) {
@@ -159,7 +159,7 @@ impl Oracle {
 
     /// Returns the committed content of the database; see [`read_content`].
     pub fn content(&self) -> Content {
-        self.observer.execute_batch(REFRESH).unwrap();
+        self.observer.execute_batch(REFRESH_SQL).unwrap();
         let mut content = read_content(&self.observer);
         let version = "PRAGMA user_version";
         content.push((version.to_owned(), self.query(version).unwrap()));
@@ -194,7 +194,7 @@ pub fn read_content(connection: &Connection) -> Content {
     content
 }
 
-fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Result<Observed> {
+fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Result<ObservedResult> {
     let mut prepared = connection.prepare(&statement.sql)?;
     for (position, (_, value)) in statement.arguments.iter().enumerate() {
         let text = || SqliteValue::Text(value.as_str().unwrap().to_owned());
@@ -211,7 +211,7 @@ fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Re
         .mapped(|row| Ok((0..columns.len()).map(|at| to_json(row.get_ref_unwrap(at))).collect()));
     let rows = rows.collect::<rusqlite::Result<_>>()?;
     let reports_changes = matches!(statement.effect, Effect::Insert | Effect::UpdateOrDelete);
-    Ok(Observed {
+    Ok(ObservedResult {
         columns,
         rows,
         changes: reports_changes.then(|| connection.changes().try_into().unwrap()),
@@ -220,7 +220,7 @@ fn run_statement(connection: &Connection, statement: &Statement) -> rusqlite::Re
     })
 }
 
-fn observe_error(error: &rusqlite::Error) -> Observed {
+fn observe_error(error: &rusqlite::Error) -> ObservedResult {
     let (code, message) = match error {
         rusqlite::Error::SqliteFailure(error, Some(message)) => (error.extended_code, message),
         rusqlite::Error::SqlInputError { error, msg, .. } => (error.extended_code, msg),
@@ -238,8 +238,8 @@ fn observe_error(error: &rusqlite::Error) -> Observed {
         ffi::SQLITE_CONSTRAINT_UNIQUE => "SQLITE_CONSTRAINT_UNIQUE",
         _ => panic!("the generated sessions should not cause {error:?}"),
     };
-    Observed {
+    ObservedResult {
         error: Some((name.to_owned(), message.clone())),
-        ..Observed::default()
+        ..ObservedResult::default()
     }
 }

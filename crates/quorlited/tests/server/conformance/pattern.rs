@@ -170,7 +170,7 @@ fn matches_parts(parts: &[Part], text: &[u8]) -> bool {
             .is_some_and(|text| matches_parts(rest, text)),
         // Try the longest match first and backtrack, because the text after a wildcard's value may look like part of
         // the value.
-        Part::Wildcard(kind) => (0..=kind.longest_prefix(text))
+        Part::Wildcard(kind) => (0..=kind.match_bytes_max(text))
             .rev()
             .any(|end| kind.accepts(&text[..end]) && matches_parts(rest, &text[end..])),
     }
@@ -178,7 +178,7 @@ fn matches_parts(parts: &[Part], text: &[u8]) -> bool {
 
 impl Wildcard {
     /// Returns an upper bound on the number of bytes at the start of `text` that this wildcard can match.
-    fn longest_prefix(self, text: &[u8]) -> usize {
+    fn match_bytes_max(self, text: &[u8]) -> usize {
         let is_allowed = |byte: &u8| match self {
             Self::Int => byte.is_ascii_digit() || *byte == b'-',
             Self::Float => byte.is_ascii_digit() || b"+-.eE".contains(byte),

@@ -147,7 +147,7 @@ fn foreign_database_can_be_transferred() {
 }
 
 #[test]
-fn value_problems_do_not_hide_corruption() {
+fn not_null_violations_do_not_hide_corruption() {
     let connection = Connection::open_in_memory().unwrap();
     connection
         .execute_batch("CREATE TABLE z(a); CREATE INDEX za ON z(a); INSERT INTO z VALUES(1), (2)")

@@ -38,10 +38,10 @@ impl Fixture {
 
     /// Returns the bytes of a database created by plain SQLite.
     fn make_file(&self, setup: &str) -> Vec<u8> {
-        self.make_file_with(|connection| connection.execute_batch(setup).unwrap())
+        self.make_file_with_connection(|connection| connection.execute_batch(setup).unwrap())
     }
 
-    fn make_file_with(&self, make: impl FnOnce(&Connection)) -> Vec<u8> {
+    fn make_file_with_connection(&self, make: impl FnOnce(&Connection)) -> Vec<u8> {
         let path = self.dir.path().join("brought.sqlite");
         let _ = fs::remove_file(&path);
         let connection = Connection::open(&path).unwrap();
@@ -153,7 +153,7 @@ fn loaded_file_has_the_log_position_of_the_load_and_accepts_writes() {
 #[test]
 fn internal_tables_from_another_cluster_are_replaced() {
     let mut fixture = Fixture::new();
-    let file = fixture.make_file_with(|connection| {
+    let file = fixture.make_file_with_connection(|connection| {
         let other = ReplicaState {
             applied: Some(Position {
                 term: 99,
@@ -180,7 +180,7 @@ fn internal_tables_from_another_cluster_are_replaced() {
 #[test]
 fn objects_attached_to_internal_tables_are_removed() {
     let mut fixture = Fixture::new();
-    let file = fixture.make_file_with(|connection| {
+    let file = fixture.make_file_with_connection(|connection| {
         connection
             .set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, true)
             .unwrap();
@@ -319,7 +319,7 @@ fn load_preserves_committed_and_uncommitted_idempotency_state() {
 #[test]
 fn adoption_leaves_file_unchanged_and_is_repeatable() {
     let mut fixture = Fixture::new();
-    let foreign = fixture.make_file_with(|connection| {
+    let foreign = fixture.make_file_with_connection(|connection| {
         system_tables::create(connection, &ReplicaState::default()).unwrap();
         connection
             .execute_batch(&format!("PRAGMA auto_vacuum=FULL; {SETUP_SQL}"))
@@ -348,7 +348,7 @@ fn adoption_leaves_file_unchanged_and_is_repeatable() {
 #[test]
 fn adopted_file_does_not_open_with_corrupt_wal() {
     let mut fixture = Fixture::new();
-    let foreign = fixture.make_file_with(|connection| {
+    let foreign = fixture.make_file_with_connection(|connection| {
         let elsewhere = ReplicaState {
             applied: Some(Position { term: 9, index: 900 }),
             ..ReplicaState::default()
@@ -415,7 +415,7 @@ fn index_corruption_missed_by_quick_check_is_rejected() {
     assert!(reason.contains("malformed") && reason.contains("REINDEX"), "{reason}");
 
     // An index with a missing row.
-    let file = fixture.make_file_with(|connection| {
+    let file = fixture.make_file_with_connection(|connection| {
         connection.execute_batch(INDEXED_TABLE_SQL).unwrap();
         let set = |on| connection.set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, on);
         set(true).unwrap();
@@ -453,7 +453,7 @@ fn rebuild_indexes_repairs_the_active_database() {
 #[test]
 fn inconsistent_full_text_index_is_accepted() {
     let mut fixture = Fixture::new();
-    let file = fixture.make_file_with(|connection| {
+    let file = fixture.make_file_with_connection(|connection| {
         connection.execute_batch(SETUP_SQL).unwrap();
         connection
             .set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)

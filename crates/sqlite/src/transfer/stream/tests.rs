@@ -125,7 +125,7 @@ fn open_database_from_bytes(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
 }
 
 #[test]
-fn stream_ignores_writes_after_its_position() {
+fn stream_excludes_writes_committed_after_its_snapshot() {
     let fixture = Fixture::new();
     let rows = fixture.row_count();
     let mut database = fixture.pin_stream(JournalMode::Wal);

@@ -24,9 +24,9 @@ fn make_capture_setting_action(is_on: bool) -> CommandAction {
 }
 
 /// Selects all changes, with column values.
-struct WithValues;
+struct AllChangesWithValues;
 
-impl ChangeSelection for WithValues {
+impl ChangeSelection for AllChangesWithValues {
     fn needs_values(&self, _: &str) -> bool {
         true
     }
@@ -72,7 +72,7 @@ impl CaptureFixture {
     fn items_after(&self, after: u64) -> Vec<String> {
         let mut reader = self.log.read_after(after);
         let mut summaries = Vec::new();
-        while let Some(item) = reader.read_next(&WithValues).unwrap() {
+        while let Some(item) = reader.read_next(&AllChangesWithValues).unwrap() {
             summaries.push(match item {
                 ChangeItem::Gap { from, to } => format!("gap {from}-{to}"),
                 ChangeItem::Group(group) if group.is_reset => format!("{} reset", group.index),
@@ -96,7 +96,7 @@ fn make_insert_entry(index: u64, count: u32) -> Entry {
 }
 
 #[test]
-fn each_entry_has_its_own_group() {
+fn each_entry_has_its_own_change_group() {
     let mut fixture = CaptureFixture::new();
     fixture.apply(&[
         make_insert_entry(3, 1),
@@ -204,7 +204,7 @@ fn replaying_the_changes_reproduces_the_database() {
     }
     let copy = rusqlite::Connection::open_in_memory().unwrap();
     let mut reader = fixture.log.read_after(1);
-    while let Some(item) = reader.read_next(&WithValues).unwrap() {
+    while let Some(item) = reader.read_next(&AllChangesWithValues).unwrap() {
         let ChangeItem::Group(group) = item else {
             panic!("{item:?}")
         };
@@ -343,7 +343,7 @@ fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
     fixture.apply(&[make_insert_entry(merged + 1, 1)]);
     assert_eq!(fixture.items_after(merged), [format!("{}:1", merged + 1)]);
     let mut reader = fixture.log.read_after(merged - 1);
-    let item = reader.read_next(&WithValues);
+    let item = reader.read_next(&AllChangesWithValues);
     let Some(ChangeItem::Group(group)) = item.unwrap() else {
         panic!("the large write should have changes");
     };

@@ -36,7 +36,7 @@ fn assert_applies_like_follower(leader: &mut Fixture, log: &[Entry]) {
 }
 
 #[test]
-fn open_batch_is_invisible_and_yields_to_any_log() {
+fn open_batch_is_invisible_and_committed_log_takes_precedence() {
     let executed = || [make_insert(2, 1), make_insert(3, 2)];
     let logs = [
         vec![make_insert(2, 1), make_insert(3, 2)],

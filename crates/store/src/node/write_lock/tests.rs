@@ -72,7 +72,7 @@ async fn abandoned_begins_lose_the_lock_quickly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn holder_can_raise_its_total_time() {
+async fn holder_can_extend_its_lock_time_limit() {
     let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let (_running, started) = (guard.begin_request(Duration::from_secs(100)), Instant::now());

@@ -45,9 +45,9 @@ pub(super) struct UnqueuedWrite {
 }
 
 /// Removes the [`UnqueuedWrite`] with this ID when dropped.
-struct UnlistOnDrop<'q>(&'q WriteQueue, u64);
+struct UnregisterOnDrop<'q>(&'q WriteQueue, u64);
 
-impl Drop for UnlistOnDrop<'_> {
+impl Drop for UnregisterOnDrop<'_> {
     fn drop(&mut self) {
         self.0.state.lock().unqueued.remove(&self.1);
     }
@@ -93,7 +93,7 @@ impl Node {
         true
     }
 
-    /// Creates an [`ActiveWrite`] that has a new ID and is marked as running, to be passed to [`Self::list_write`].
+    /// Creates an [`ActiveWrite`] that has a new ID and is marked as running, to be passed to [`Self::run_as_active_write`].
     pub(in crate::node) fn make_active_write<'s>(
         &self,
         statements: impl Iterator<Item = &'s Statement>,
@@ -110,7 +110,7 @@ impl Node {
 
     /// Runs `work`, and includes `write` in [`Self::active_writes`] until `work` completes. If the write is canceled,
     /// drops `work` or its result and returns [`Error::WriteCanceled`].
-    pub(in crate::node) async fn list_write<T>(
+    pub(in crate::node) async fn run_as_active_write<T>(
         &self,
         write: ActiveWrite,
         work: impl Future<Output = T>,
@@ -122,7 +122,7 @@ impl Node {
             _cancel: cancel,
         };
         queue.state.lock().unqueued.insert(id, unqueued);
-        let _unlist = UnlistOnDrop(queue, id);
+        let _unlist = UnregisterOnDrop(queue, id);
         let output = tokio::select! {
             biased;
             _ = canceled => None,

@@ -109,10 +109,10 @@ impl BatchBuilder {
         let mut bytes = 0;
         while items.len() < count_max
             && let Some(position) = applier.next_position(self.term)
-            && let Some(mut item) = self.start_next(position, &interrupt, &mut bytes)
+            && let Some(mut item) = self.start_next_request(position, &interrupt, &mut bytes)
         {
             let step = self.execute(applier, &mut item);
-            let interrupted = self.finish_running(position);
+            let interrupted = self.finish_running_request(position);
             items.push(item);
             // Check for an interrupt before looking at the result, because SQLite may report any error after an
             // interrupt.
@@ -133,7 +133,7 @@ impl BatchBuilder {
     }
 
     /// Marks the next request as running, unless it does not fit in a batch that already has `bytes` bytes.
-    fn start_next(&self, position: Position, interrupt: &Interrupt, bytes: &mut usize) -> Option<BatchItem> {
+    fn start_next_request(&self, position: Position, interrupt: &Interrupt, bytes: &mut usize) -> Option<BatchItem> {
         let mut state = self.queue.state.lock();
         let ticket = state.peek_unexpired()?;
         let request = state.requests.get_mut(&ticket)?;
@@ -226,7 +226,7 @@ impl BatchBuilder {
 
     /// Records that the running request has finished executing. If the request was interrupted, returns the reason for
     /// aborting the batch.
-    fn finish_running(&self, position: Position) -> Option<BatchAbort> {
+    fn finish_running_request(&self, position: Position) -> Option<BatchAbort> {
         // Interrupts are requested only under this lock and while `running` is set, so an interrupt cannot affect a
         // later request.
         let mut state = self.queue.state.lock();

@@ -341,7 +341,7 @@ impl Node {
                     is_running: false,
                     ..self.make_active_write(command.statements())
                 };
-                let acquired = self.list_write(waiting, write_lock.acquire_permit(deadline));
+                let acquired = self.run_as_active_write(waiting, write_lock.acquire_permit(deadline));
                 match Box::pin(acquired)
                     .await
                     .and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR))

@@ -70,7 +70,7 @@ async fn run_batch(inner: &Arc<Inner>) {
     }
     let encode = |item: &BatchItem| {
         let proposal = Proposal::new(item.command.clone(), item.submitted_at);
-        fault!(is_upgraded(&inner.config.dir), let proposal = proposal.with_unknown_field());
+        fault!(is_simulating_upgrade(&inner.config.dir), let proposal = proposal.with_unknown_field());
         proposal
     };
     let proposals: Vec<Proposal> = items.iter().map(encode).collect();

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use crate::environment::tests;
 use crate::health::ReplicaHealth;
-use crate::raft::messages::{self, AppendKind, AppendMessage, AppendResponse};
+use crate::raft::messages::{self, AppendMessage, AppendResponse, AppendResponseKind};
 use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{RaftEntry, TypeConfig, Vote, log_id};
@@ -44,7 +44,7 @@ fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeCon
 
 fn make_success_response() -> Bytes {
     messages::encode_frame(&AppendResponse {
-        kind: AppendKind::Success.into(),
+        kind: AppendResponseKind::Success.into(),
         position: None,
         vote: None,
     })
@@ -85,7 +85,7 @@ where
 async fn stream_fails_when_the_follower_is_behind_the_retained_log() {
     let matched = |index| {
         messages::encode_frame(&AppendResponse {
-            kind: AppendKind::Success.into(),
+            kind: AppendResponseKind::Success.into(),
             position: Some(Position { term: 1, index }),
             vote: None,
         })

@@ -99,7 +99,7 @@ fn member_keeps_its_identity_only_at_the_same_address() {
 }
 
 #[test]
-fn only_voter_can_be_moved_and_renamed() {
+fn sole_voter_can_change_its_address_and_name() {
     let single_voter = make_membership(&[(1, "old"), (2, "replica")], 1);
     let first = make_identity(1, "old", None);
     let moved = decide_identity_for(&first, Some(&single_voter), "n9", "new");

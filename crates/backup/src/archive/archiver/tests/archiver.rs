@@ -330,7 +330,7 @@ async fn archive_with_a_diverged_history_is_not_continued() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_log_triggers_a_base_backup_and_retention() {
+async fn long_log_triggers_a_base_backup_and_deletes_expired_objects() {
     let fixture = Fixture::new(r#""keep_days": 7,"#).await;
     fixture.execute_write("CREATE TABLE t(v)").await;
     // Compact the log, so that the first real base backup has a higher index than the fake base backups below.

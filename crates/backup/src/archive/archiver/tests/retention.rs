@@ -11,13 +11,13 @@ fn make_policy(last: Option<u64>, days: Option<u64>) -> ArchiveRetention {
 }
 
 /// Returns timestamps that are the given numbers of days in the past, if today is day 100 after the Unix epoch.
-fn days_ago(days: &[u64]) -> Vec<i64> {
+fn times_days_ago_us(days: &[u64]) -> Vec<i64> {
     days.iter().map(|days| days_to_us(100 - days)).collect()
 }
 
 #[test]
 fn last_base_backup_before_the_retention_window_is_kept() {
-    let bases = days_ago(&[9, 6, 3, 0]);
+    let bases = times_days_ago_us(&[9, 6, 3, 0]);
     for (last, days, expired) in [
         (None, None, 0),
         (None, Some(30), 0),
@@ -31,20 +31,20 @@ fn last_base_backup_before_the_retention_window_is_kept() {
         (Some(1), Some(7), 0),
     ] {
         assert_eq!(
-            make_policy(last, days).expired_count(&bases),
+            make_policy(last, days).count_expired_backups(&bases),
             expired,
             "{last:?} {days:?}"
         );
     }
-    assert_eq!(make_policy(None, Some(1)).expired_count(&[]), 0);
+    assert_eq!(make_policy(None, Some(1)).count_expired_backups(&[]), 0);
     // The newest base backup was written to a local directory by a machine whose clock was a year ahead. This must not
     // expire the older backups.
-    let ahead = [days_ago(&[6, 3]), vec![days_to_us(465)]].concat();
-    assert_eq!(make_policy(None, Some(5)).expired_count(&ahead), 0);
+    let ahead = [times_days_ago_us(&[6, 3]), vec![days_to_us(465)]].concat();
+    assert_eq!(make_policy(None, Some(5)).count_expired_backups(&ahead), 0);
 }
 
 #[test]
-fn absent_cluster_expires_once_the_current_cluster_satisfies_retention() {
+fn inactive_cluster_archive_expires_once_current_cluster_satisfies_retention() {
     for (last, days, own, seen, is_obsolete) in [
         (None, Some(14), &[20, 14, 3, 0][..], 21, true),
         // Part of the last 14 days is covered only by the other cluster.
@@ -57,7 +57,7 @@ fn absent_cluster_expires_once_the_current_cluster_satisfies_retention() {
         (Some(2), None, &[20, 14, 7, 0], 30, true),
         (Some(2), None, &[], 30, false),
     ] {
-        let found = make_policy(last, days).is_obsolete(&days_ago(own), days_ago(&[seen])[0]);
+        let found = make_policy(last, days).is_obsolete(&times_days_ago_us(own), times_days_ago_us(&[seen])[0]);
         assert_eq!(found, is_obsolete, "{last:?} {days:?} {own:?} {seen}");
     }
 }

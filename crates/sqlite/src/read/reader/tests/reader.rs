@@ -143,7 +143,7 @@ fn sql_without_rows_columns_or_statements_succeeds() {
 }
 
 #[test]
-fn error_is_a_result_and_next_statement_runs() {
+fn failed_statement_reports_its_error_and_next_statement_runs() {
     let fixture = Fixture::new();
     let lines = run_sql(
         &mut fixture.open_reader(),

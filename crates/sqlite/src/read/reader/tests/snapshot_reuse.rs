@@ -96,7 +96,7 @@ fn explicit_release_or_non_inline_query_ends_the_shared_snapshot() {
 }
 
 #[test]
-fn aborted_query_ends_the_transaction() {
+fn aborted_inline_query_releases_the_shared_snapshot() {
     let fixture = create_counter_fixture();
     let mut reader = open_warmed_up_reader(&fixture);
     read_counter_inline(&mut reader);

@@ -390,7 +390,7 @@ fn long_error_messages_are_truncated() {
 /// SQLite does not expect these statements to fail, and opens no statement journal for them. It therefore cannot roll
 /// back the rows that they wrote before the failure, and Quorlite must do so.
 #[test]
-fn statement_that_fails_unexpectedly_leaves_no_rows() {
+fn failed_statement_without_statement_journal_is_rolled_back() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a INT) STRICT; CREATE TABLE src(j); INSERT INTO src VALUES('[1,2]'), ('oops')");
     for sql in [

@@ -447,7 +447,7 @@ fn deeply_nested_views_are_rejected() {
 }
 
 #[test]
-fn internal_table_names_cannot_be_taken() {
+fn internal_table_names_are_reserved() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a); CREATE VIRTUAL TABLE ft USING fts5(a)");
     let schema = db.request("SELECT name FROM sqlite_schema");
@@ -478,7 +478,7 @@ fn internal_table_names_cannot_be_taken() {
 }
 
 #[test]
-fn join_using_cannot_read_what_a_write_may_not_read() {
+fn join_using_in_a_write_cannot_read_protected_tables() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(n); CREATE TABLE fires(n)");
     let create = "CREATE TABLE quorlite_run_page(k)";

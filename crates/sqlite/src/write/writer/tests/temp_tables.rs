@@ -18,7 +18,7 @@ fn table_can_be_rebuilt_through_a_temp_table() {
 }
 
 #[test]
-fn nothing_in_the_temp_database_outlasts_the_entry() {
+fn temp_database_is_discarded_after_each_entry() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES(4)");
     for sql in [
