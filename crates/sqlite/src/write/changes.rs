@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::row_changes::is_captured_table;
 use crate::write::context::StatementFlags;
 use crate::write::engine::{Engine, TableDefinitions};
-use crate::write::execute::StatementInfo;
+use crate::write::execute::StatementProperties;
 
 #[cfg(test)]
 mod tests;
@@ -57,7 +57,11 @@ impl Engine<'_> {
     ///
     /// Returns the saved state if the statement's effect on the schema must be inspected afterward, because the
     /// statement is captured or is an ALTER TABLE. Returns `None` otherwise.
-    pub(super) fn begin_schema_change(&self, info: StatementInfo, sql: &str) -> Result<Option<SchemaChange>, Error> {
+    pub(super) fn begin_schema_change(
+        &self,
+        info: StatementProperties,
+        sql: &str,
+    ) -> Result<Option<SchemaChange>, Error> {
         let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
         // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
         let is_captured =

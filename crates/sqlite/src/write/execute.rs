@@ -149,7 +149,7 @@ pub(super) type StatementOutcome = Result<StatementOutput, StatementFailure>;
 
 /// What is known about a statement before it runs.
 #[derive(Clone, Copy)]
-pub(super) struct StatementInfo {
+pub(super) struct StatementProperties {
     pub(super) flags: StatementFlags,
     pub(super) is_explain: bool,
     /// Whether SQLite reports that the statement makes no direct changes. Always true for EXPLAIN.
@@ -158,7 +158,7 @@ pub(super) struct StatementInfo {
     pub(super) has_more: bool,
 }
 
-impl StatementInfo {
+impl StatementProperties {
     /// Returns whether the statement's result can differ between nodes. A schema change does not count. DROP TABLE, for
     /// example, reads root page numbers internally but does not return them to the client.
     pub(super) fn is_node_local(self) -> bool {
@@ -176,14 +176,17 @@ pub(super) trait StatementScope {
 
     /// Called before a statement runs. Returns an error to reject the statement, in which case [`Self::end_statement`]
     /// is not called.
-    fn begin_statement(&mut self, executor: &EntryExecutor<'_>, info: StatementInfo)
-    -> Result<Option<SqlError>, Error>;
+    fn begin_statement(
+        &mut self,
+        executor: &EntryExecutor<'_>,
+        info: StatementProperties,
+    ) -> Result<Option<SqlError>, Error>;
 
     /// Called after a statement has run. Returns the statement's final result.
     fn end_statement(
         &mut self,
         _executor: &EntryExecutor<'_>,
-        _info: StatementInfo,
+        _info: StatementProperties,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
         Ok(outcome)
@@ -211,7 +214,7 @@ impl StatementScope for UnitSavepoint {
     fn begin_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementProperties,
     ) -> Result<Option<SqlError>, Error> {
         self.flags = self.flags.union(info.flags);
         self.is_multi_statement |= info.has_more;

@@ -20,7 +20,7 @@ use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::RESERVED_NAME_MESSAGE;
 use crate::write::context::StatementFlags;
 use crate::write::execute::{
-    EntryExecutor, StatementFailure, StatementInfo, StatementOutcome, StatementOutput, StatementScope,
+    EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementProperties, StatementScope,
 };
 
 /// A statement that is ready to run.
@@ -55,7 +55,7 @@ impl<'a> EntryExecutor<'a> {
                 Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
                 Program::AlterColumn(_) => (false, false),
             };
-            let info = StatementInfo {
+            let info = StatementProperties {
                 flags,
                 is_explain,
                 is_read: is_explain || is_readonly,
@@ -93,7 +93,7 @@ impl<'a> EntryExecutor<'a> {
     fn run_program(
         &mut self,
         program: &mut Program<'_, '_>,
-        info: StatementInfo,
+        info: StatementProperties,
         sql: &str,
         bindings: &mut Bindings<'a>,
     ) -> Result<StatementOutcome, Error> {

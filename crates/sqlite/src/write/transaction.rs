@@ -47,8 +47,8 @@ use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FOREIGN_KEY_FAILED_MESSAGE,
-    FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementInfo, StatementOutcome, StatementScope,
-    UNIT_SAVEPOINT,
+    FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome, StatementProperties,
+    StatementScope, UNIT_SAVEPOINT,
 };
 use crate::write::script::NESTED_BEGIN_MESSAGE;
 use crate::write::writer::DatabaseWriter;
@@ -216,7 +216,7 @@ impl StatementScope for ExecutionSummary {
     fn begin_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementProperties,
     ) -> Result<Option<SqlError>, Error> {
         self.record_statement(info);
         if let Some(error) = disallowed_statement_error(info.flags, info.is_explain, !info.is_read && self.is_read_only)
@@ -233,7 +233,7 @@ impl StatementScope for ExecutionSummary {
     fn end_statement(
         &mut self,
         executor: &EntryExecutor<'_>,
-        info: StatementInfo,
+        info: StatementProperties,
         outcome: StatementOutcome,
     ) -> Result<StatementOutcome, Error> {
         // Even a SELECT can write, through a function or a virtual table.
@@ -282,12 +282,12 @@ fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbid
 /// Returns whether a statement is a query without side effects, which need not be replayed if the database is
 /// unchanged.
 fn is_query(
-    StatementInfo {
+    StatementProperties {
         flags,
         is_explain,
         is_read,
         ..
-    }: StatementInfo,
+    }: StatementProperties,
 ) -> bool {
     let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
     is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control()
@@ -295,7 +295,7 @@ fn is_query(
 
 impl ExecutionSummary {
     /// Updates the summary with the properties of a statement that is about to run.
-    fn record_statement(&mut self, info: StatementInfo) {
+    fn record_statement(&mut self, info: StatementProperties) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
         self.is_node_local = info.is_node_local();
