@@ -115,7 +115,7 @@ impl FileReconciler {
             }
             while let Some(path) = self.dirty.pop_first() {
                 if !self.dir.is_excluded(&path) {
-                    let entry = self.compare(&path, is_database, owner, &mut upload)?;
+                    let entry = self.compute_entry(&path, is_database, owner, &mut upload)?;
                     self.set_entry(&path, entry);
                 }
             }

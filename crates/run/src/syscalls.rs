@@ -149,7 +149,7 @@ impl SyscallHandler {
         };
         self.with_tracker(call, self.relative_path(&location), |tracker, path| {
             let databases = tracker.handle_unlink(&path, &root)?;
-            self.emulate(tracker, databases, || {
+            self.emulate_syscall(tracker, databases, || {
                 let (dir, name) = open_parent(&location)?;
                 run_as_caller(call, || unlinkat(dir, name, AtFlags::empty()))
             })
@@ -189,7 +189,7 @@ impl SyscallHandler {
         let paths = Some((self.relative_path(&from), self.relative_path(&to))).filter(|paths| *paths != (None, None));
         self.with_tracker(call, paths, |tracker, (source, target)| {
             let databases = tracker.databases_affected_by_rename(source.as_deref(), target.as_deref());
-            self.emulate(tracker, databases, || {
+            self.emulate_syscall(tracker, databases, || {
                 let ((from_dir, from), (to_dir, to)) = (open_parent(&from)?, open_parent(&to)?);
                 let flags = RenameFlags::from_bits_retain(flags);
                 run_as_caller(call, || renameat_with(from_dir, from, to_dir, to, flags))

@@ -84,7 +84,7 @@ pub(crate) struct AppendMessage {
 /// The response to an append. `kind` determines which other fields are set.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct AppendResponse {
-    #[prost(enumeration = "AppendKind", tag = "1")]
+    #[prost(enumeration = "AppendResponseKind", tag = "1")]
     pub kind: i32,
     /// The position through which the receiver's log matches the leader's or, for `Conflict`, the position at which the
     /// logs differ. Not set in every response.
