@@ -433,7 +433,7 @@ impl<'r> Session<'r> {
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
         // transaction's snapshot.
         let settings = match self.state.has_unsent_settings {
-            true => self.state.pragmas(),
+            true => self.state.transaction_pragmas(),
             false => Vec::new(),
         };
         let settings_count = settings.len();

@@ -101,8 +101,23 @@ impl SessionState {
 
     /// Returns a PRAGMA statement for each setting that the session has overridden.
     pub fn pragmas(&self) -> Vec<String> {
-        let pragma = |setting: Setting| Some(format!("PRAGMA {}={};", setting.name(), self.get(setting)?));
-        Setting::ALL.into_iter().filter_map(pragma).collect()
+        Setting::ALL
+            .into_iter()
+            .filter_map(|setting| self.pragma(setting))
+            .collect()
+    }
+
+    /// Like [`Self::pragmas`], but omits `foreign_keys`, which is sent with BEGIN. Replaying a PRAGMA at COMMIT would
+    /// make every node compile all of its cached statements again.
+    pub(super) fn transaction_pragmas(&self) -> Vec<String> {
+        let settings = Setting::ALL
+            .into_iter()
+            .filter(|setting| *setting != Setting::ForeignKeys);
+        settings.filter_map(|setting| self.pragma(setting)).collect()
+    }
+
+    fn pragma(&self, setting: Setting) -> Option<String> {
+        Some(format!("PRAGMA {}={};", setting.name(), self.get(setting)?))
     }
 
     /// Returns whether `RELEASE name` commits the transaction, because `name` resolves to the savepoint that started
