@@ -514,7 +514,7 @@ fn result_to_response(result: Result<(), String>) -> PeerResponseKind {
 pub struct RpcCounters {
     /// Counters of the inter-node listener.
     pub net: Arc<net::ListenerCounters>,
-    /// Describe requests received.
+    /// Number of requests received for this node's description.
     pub describe_req: AtomicU64,
     /// Describe responses sent.
     pub describe_resp: AtomicU64,

@@ -694,7 +694,7 @@ impl ChunkReader {
         }
     }
 
-    /// Returns the next chunk. The last chunk may be shorter.
+    /// Returns the next [`UPLOAD_CHUNK_BYTES`] bytes, or `None` at the end of the body. The last chunk may be shorter.
     ///
     /// # Errors
     ///

@@ -68,7 +68,7 @@ pub struct ExecuteBody<'j> {
 pub enum StreamRequest {
     /// Runs one statement.
     Execute(HranaStatement),
-    /// Runs a list of conditional statements.
+    /// Runs a list of statements, each with an optional condition, e.g. that an earlier statement succeeded.
     Batch(Vec<BatchStep>),
     /// Runs a multi-statement SQL string, stopping at the first error.
     Sequence(SqlSource),

@@ -49,7 +49,7 @@ use crate::{
 const END_POSITION: u64 = u64::MAX;
 
 const DIVERGED_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key or stored response has expired, \
-     or the key was already used for different statements; check the data before you retry";
+     or the key was already used for different statements; check whether the changes are in the database before you retry";
 const NOT_RESENT_MESSAGE: &str =
     "the statement had no effect and was not retried, because a node failed during each of two attempts to execute it";
 
@@ -123,7 +123,8 @@ impl KeyedRequest {
         error
     }
 
-    /// Stops the request if another attempt, possibly on another node, could avoid `error`.
+    /// Prevents this attempt's remaining statements from running if `error` is temporary, e.g. a leader change. A resend
+    /// might not get the error, and the two attempts would then run different statements.
     pub(super) fn stop_if_temporary(&mut self, error: &Error) {
         if error.outcome() != WriteOutcome::Rejected && error.kind() != FailureKind::DiskFull {
             self.stop(error.clone());

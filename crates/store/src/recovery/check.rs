@@ -293,9 +293,9 @@ fn check_log(dir: &Path, salt: Option<u64>, listener: &dyn CheckListener) -> Res
             intact_finding(CheckedComponent::Log, "recycled segment, kept for reuse").with_file(&log_dir.join(name)),
         );
     }
-    let at = |position: Option<Position>| position.map_or("nothing".to_owned(), |at| at.to_string());
+    let at = |position: Option<Position>| position.map_or("none".to_owned(), |at| at.index.to_string());
     let text = format!(
-        "{} segments, purged through {}, last entry {}, committed through {}, vote in term {}",
+        "{} segments; last purged index: {}, last index: {}, commit index: {}, term of the last vote: {}",
         checked.segments.len(),
         at(checked.purged),
         at(checked.last),

@@ -69,7 +69,7 @@ pub(crate) struct FormerIdentity {
     /// The user-assigned node ID.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// The address at which this identity was a member.
+    /// The Raft address that the node used under this identity.
     #[prost(string, tag = "3")]
     pub address: String,
 }
