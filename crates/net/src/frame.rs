@@ -70,8 +70,8 @@ pub enum ConnectionError {
     /// The peer belongs to another cluster.
     #[error(
         "peer belongs to cluster {remote:016x}, but this node belongs to cluster {local:016x}; check the addresses \
-         of both nodes; to move a node to another cluster, start the node with a new, empty data directory, and \
-         keep its current data directory as a backup"
+         of both nodes; to move a node to another cluster, keep its current data directory and start the node with \
+         a new one"
     )]
     ClusterMismatch {
         /// The peer's cluster ID.

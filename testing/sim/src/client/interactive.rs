@@ -131,6 +131,10 @@ impl SimClient {
 
     async fn run_interactive_list_transaction(&mut self) {
         let (id, mut steps) = self.generate_list_transaction();
+        // Nothing else lets time pass in a run that consists only of transactions, e.g. while there is no leader.
+        if targets_stale_reads() {
+            tokio::time::sleep(self.interactive_rng.millis(50, 300)).await;
+        }
         // A write on a deposed leader keeps the write lock until it times out, which would lock out the readers.
         if targets_stale_reads() && !self.interactive_rng.one_in(4) {
             steps.retain(|step| matches!(step, ListStep::Read { .. }));
