@@ -133,10 +133,10 @@ impl SimClient {
         let (id, mut steps) = self.generate_list_transaction();
         // Nothing else lets time pass in a run that consists only of transactions, e.g. while there is no leader.
         if targets_stale_reads() {
-            tokio::time::sleep(self.interactive_rng.millis(50, 300)).await;
+            tokio::time::sleep(self.interactive_rng.millis(20, 100)).await;
         }
-        // A write on a deposed leader keeps the write lock until it times out, which would lock out the readers.
-        if targets_stale_reads() && !self.interactive_rng.one_in(4) {
+        // A write on an isolated leader would keep the write lock until it times out, and lock out the readers.
+        if targets_stale_reads() && !self.writes_on_new_leader() {
             steps.retain(|step| matches!(step, ListStep::Read { .. }));
         }
         let begin = self.world.trace.next_logical_time();
@@ -181,17 +181,29 @@ impl SimClient {
         }
     }
 
+    /// Returns the nodes that consider themselves the leader, including a deposed leader that does not know better yet.
+    fn possible_leaders(&self) -> Vec<MachineId> {
+        let is_leader = |id: &MachineId| self.world.machines[*id].running().is_some_and(|it| it.node.is_leader());
+        (0..self.world.machines.len()).filter(is_leader).collect()
+    }
+
+    /// Returns whether this client should now write on the new leader, while the other clients read from the old one.
+    fn writes_on_new_leader(&self) -> bool {
+        self.id.is_multiple_of(2) && self.possible_leaders().len() > 1
+    }
+
     /// Begins a transaction in a random mode. Returns `None` on failure.
     async fn begin_transaction(&mut self) -> Option<OpenTransaction> {
         self.interactive_transactions_started += 1;
-        let mode = *self.interactive_rng.pick(&TRANSACTION_MODES);
+        let mode = match targets_stale_reads() {
+            true => TransactionMode::Write,
+            false => *self.interactive_rng.pick(&TRANSACTION_MODES),
+        };
         let machine = match mode {
             TransactionMode::Concurrent => self.interactive_rng.index(self.world.machines.len()),
-            // Include a deposed leader that does not know about its successor yet.
+            _ if targets_stale_reads() && self.writes_on_new_leader() => self.world.leader()?.0,
             _ => {
-                let is_leader =
-                    |id: &MachineId| self.world.machines[*id].running().is_some_and(|it| it.node.is_leader());
-                let leaders: Vec<MachineId> = (0..self.world.machines.len()).filter(is_leader).collect();
+                let leaders = self.possible_leaders();
                 *leaders.get(self.interactive_rng.index(leaders.len().max(1)))?
             }
         };
