@@ -84,6 +84,11 @@ impl<'a> Engine<'a> {
             Ok((statement, tail))
         });
         let flags = self.context.end_prepare();
+        // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
+        // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
+        if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            self.cached_connection.clear_cache();
+        }
         let (statement, tail) = prepared?;
         let Some(mut statement) = statement else {
             return Ok((None, flags, tail));

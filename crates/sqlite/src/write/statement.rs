@@ -48,7 +48,13 @@ impl<'a> EntryExecutor<'a> {
         loop {
             let (mut program, flags, tail) = match self.prepare_program(rest) {
                 Ok(prepared) => prepared,
-                Err(error) => return self.classify_failure(error.into()),
+                Err(error) => {
+                    // `PRAGMA defer_foreign_keys=ON x` takes effect before its syntax error, and must be reset too.
+                    if self.engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
+                        self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
+                    }
+                    return self.classify_failure(error.into());
+                }
             };
             let (is_explain, is_readonly) = match &program {
                 Program::Empty => (false, true),

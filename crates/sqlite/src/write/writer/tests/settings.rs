@@ -4,6 +4,7 @@ use command::request::RequestKind;
 
 use super::{Fixture, format_reply, make_write_request};
 use crate::open::DatabaseOptions;
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 
 /// Returns a database that enforces foreign keys, with one row in `parent` and one referencing row in `child`.
 fn database_with_foreign_keys() -> Fixture {
@@ -282,4 +283,30 @@ fn repeated_schema_change_fails_in_the_same_way_as_after_a_restart() {
         db.reopen().apply(&drop_view).outcomes[0].error().cloned(),
         before_restart
     );
+}
+
+#[test]
+fn deferring_foreign_keys_in_an_invalid_pragma_does_not_affect_the_next_entry() {
+    let mut db = database_with_foreign_keys();
+    // Both entries share a transaction, as they would in a batch.
+    db.writer.begin().unwrap();
+    let replies = ["PRAGMA defer_foreign_keys=ON x", "PRAGMA defer_foreign_keys"].map(|sql| {
+        let write = make_write_request(RequestKind::Request, true, &[sql]);
+        match db.writer.run(&write, SavepointPolicy::Always, RetryState::default()) {
+            Ok(AttemptOutcome::Done(executed)) => format_reply(&executed.reply),
+            _ => panic!("{sql}"),
+        }
+    });
+    assert_eq!(replies[1], "[defer_foreign_keys: 0]", "{replies:?}");
+}
+
+#[test]
+fn deferring_foreign_keys_under_explain_also_affects_cached_statements() {
+    let mut db = database_with_foreign_keys();
+    db.execute("CREATE TABLE restricted(p REFERENCES parent(id) ON DELETE RESTRICT); INSERT INTO restricted VALUES(1)");
+    let delete = "DELETE FROM parent WHERE id=1";
+    assert_eq!(db.execute(delete), FOREIGN_KEY_ERROR);
+    // A replica that has restarted compiles the DELETE with deferred foreign keys, so the request succeeds there.
+    let result = db.execute_atomic(&["EXPLAIN PRAGMA defer_foreign_keys=ON", delete, "DELETE FROM restricted"]);
+    assert!(!result.contains(FOREIGN_KEY_ERROR), "{result}");
 }
