@@ -1,17 +1,19 @@
-//! Tests that a full disk makes a write fail on the leader, and makes a follower pause applying entries.
+//! Tests that a full disk makes a write fail before it is committed, and makes a node pause applying committed entries.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use command::request::ReadLevel;
+use command::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::config::Config;
 use store::member::RecoveryMember;
+use store::node::transaction::TransactionMode;
 use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node};
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, read_ids, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open, query, read_ids, reopen, wait_for};
 
 /// A simulated disk that is full once the WAL exceeds 2 MB, until `has_free_space` is set.
 #[derive(Default)]
@@ -130,4 +132,62 @@ async fn write_too_large_for_the_leader_disk_is_discarded() {
     );
     disk.has_free_space.store(true, Ordering::Relaxed);
     execute_ok(&leader, &[LARGE_INSERT]).await;
+}
+
+const MARKER: &str = "the row that does not fit";
+
+/// A simulated disk that has no space for a page that contains [`MARKER`], until `has_free_space` is set. The leader
+/// writes the pages of a small write only after Raft has committed it, so this stalls exactly one committed entry.
+#[derive(Default)]
+struct MarkerRejectingDisk {
+    has_free_space: AtomicBool,
+}
+
+impl FileFaults for MarkerRejectingDisk {
+    fn on_write(&self, path: &Path, _offset: u64, data: &[u8]) -> FaultAction {
+        let is_wal = path.to_string_lossy().ends_with("-wal");
+        let has_marker = data.windows(MARKER.len()).any(|bytes| bytes == MARKER.as_bytes());
+        if is_wal && has_marker && !self.has_free_space.load(Ordering::Relaxed) {
+            return FaultAction::Full;
+        }
+        FaultAction::Proceed
+    }
+}
+
+/// The holder of the write lock normally skips the read confirmation. It must not do so while a replica shows a write
+/// that the leader has not applied. The leader is the only voter, so that it cannot lose leadership on a busy machine.
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
+    let disk = Arc::<MarkerRejectingDisk>::default();
+    let install = |config: &mut Config| disk::install_faults(&config.dir, Arc::clone(&disk) as Arc<dyn FileFaults>);
+    let cluster = Cluster::form_with(&["a"], install).await;
+    let leader = cluster.leader().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let replica = open(config(dir.path(), "r", false), &cluster.network).await;
+    let replica = replica.expect("a new node");
+    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
+
+    // Drop the write once it is committed, as a client that disconnects would. It then no longer delays the write lock.
+    let insert = format!("INSERT INTO t VALUES('{MARKER}')");
+    let statements = [insert.as_str()];
+    let index = tokio::select! {
+        result = execute(&leader, &statements) => panic!("the write finished: {result:?}"),
+        index = wait_until_apply_pauses(&leader) => index,
+    };
+    replica.wait_applied(index, TIMEOUT).await.expect("applied in time");
+    let rows = query(&replica, "SELECT v FROM t", ReadLevel::None).await;
+    assert_eq!(rows.expect("readable"), [MARKER]);
+
+    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut transaction = begun.await.expect("the write lock");
+    let delete = vec![Statement::new("DELETE FROM t")];
+    let short = Duration::from_millis(50);
+    let stalled = transaction.run(delete.clone(), RequestKind::Execute, short).await;
+    assert!(matches!(stalled, Err(Error::ReadTimeout { .. })), "{stalled:?}");
+
+    disk.has_free_space.store(true, Ordering::Relaxed);
+    let resumed = transaction.run(delete, RequestKind::Execute, TIMEOUT).await;
+    assert!(resumed.is_ok(), "{resumed:?}");
+    assert_eq!(transaction.counters().changes, 1);
 }
