@@ -458,9 +458,10 @@ impl InteractiveTransaction {
         let inner = &self.node.inner;
         let holds_lock = self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held);
         // A write that has timed out no longer delays the lock. Followers may already show it while the leader has not
-        // applied it, so the leader must have applied its whole log.
-        let log_end = inner.raft_node.with_metrics(|metrics| metrics.last_log_index);
-        let can_skip_quorum = holds_lock && Some(self.node.applied()) >= log_end;
+        // applied it, so the leader must have applied its whole log. Raft's metrics cannot show that, because openraft
+        // can append and commit an entry between two updates of its metrics.
+        let log_end = || inner.log.status().last.map_or(0, |last| last.index);
+        let can_skip_quorum = holds_lock && self.node.applied() >= log_end();
         let unconfirmed_term = self.node.caught_up_leader_term().filter(|_| can_skip_quorum);
         if unconfirmed_term.is_none() {
             let timeout = deadline.saturating_duration_since(Instant::now());
