@@ -109,8 +109,8 @@ impl<'r> Session<'r> {
         }
     }
 
-    /// Records that the client is told that the last statement failed. A front end must call this before it runs another
-    /// statement of a [`KeyedRequest`].
+    /// Records that the response reports the last statement as failed. A front end must call this before it runs
+    /// another statement of a [`KeyedRequest`].
     pub fn record_failed_statement(&mut self) {
         if let Some(keyed) = &mut self.keyed {
             keyed.has_failed_statement = self.state.transaction.is_some();
