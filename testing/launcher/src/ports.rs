@@ -1,6 +1,7 @@
 //! Finds free ports for servers started by tests.
 
-use std::net::TcpListener;
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The first port of the range that tests use. The range lies below the kernel's ephemeral ports, because an outgoing
@@ -38,7 +39,10 @@ pub fn free_port() -> u16 {
     loop {
         let number = u16::from_le_bytes([low, high]).wrapping_add(CALLS.fetch_add(1, Ordering::Relaxed));
         let port = FIRST + number % PORTS;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)) {
+            // Closing the socket may not free the port: a process that another thread is spawning has a copy of the
+            // descriptor until it calls exec. On Linux, a shutdown stops all copies from listening.
+            let _ = TcpStream::from(OwnedFd::from(listener)).shutdown(Shutdown::Both);
             return port;
         }
     }
