@@ -1,6 +1,5 @@
 //! Tests how the container image's entry point converts environment variables to flags (docs/operations/docker.md).
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -12,9 +11,11 @@ fn run_entrypoint(environment: &[(&str, &str)], args: &[&str]) -> Output {
         ("hostname", "[ \"$1\" = -f ] && echo db1.lan || echo db1"),
         ("sleep", "echo \"sleeps $1\""),
     ] {
-        let path = bin.path().join(name);
-        std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+        // Write the file in a child process. If this process opened it, a process that another test is spawning could
+        // inherit the descriptor, and executing the file would fail with "Text file busy".
+        let mut install = Command::new("/bin/sh");
+        install.args(["-c", r#"printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod +x "$0""#]);
+        assert!(install.arg(bin.path().join(name)).arg(text).status().unwrap().success());
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/image/docker-entrypoint.sh");
     Command::new("/bin/sh")
