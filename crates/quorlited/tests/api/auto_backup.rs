@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
 
-use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
+use crate::cluster::{FAILOVER_FLAG, TestCluster};
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
@@ -35,8 +35,7 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     let (temp_dir, _) = temp_data_dir();
     let bucket = TestBucket::start().await;
     let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "no_compress": true,"#);
-    let mut args = vec!["-auto-backup", path.to_str().unwrap()];
-    args.extend(STABLE_LEADER_FLAGS);
+    let args = ["-auto-backup", path.to_str().unwrap(), FAILOVER_FLAG];
     let mut cluster = TestCluster::form_with(&args).await;
     bucket.fail_uploads(Some(Fault::Hang), 1);
     let written = cluster.nodes[1]

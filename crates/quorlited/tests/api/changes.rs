@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
+use crate::cluster::{FAILOVER_FLAG, TestCluster};
 use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
@@ -227,8 +227,7 @@ async fn new_leader_delivers_pending_changes() {
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
     let (temp_dir, _) = temp_data_dir();
     let config = write_cdc_config(temp_dir.path(), &sink, "5s");
-    let mut args = vec!["-cdc-config", config.as_str()];
-    args.extend(STABLE_LEADER_FLAGS);
+    let args = ["-cdc-config", config.as_str(), FAILOVER_FLAG];
     let cluster = TestCluster::form_with(&args).await;
     let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
@@ -496,7 +495,7 @@ async fn invalid_subscription_is_rejected() {
 
 #[tokio::test]
 async fn query_returns_the_index_from_which_to_resume_the_change_feed() {
-    let cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
+    let cluster = TestCluster::form().await;
     let follower = &cluster.nodes[1];
     follower.post_text("/db/execute", CREATE_TABLE).await;
     let indexes = insert_rows(follower, 2).await;

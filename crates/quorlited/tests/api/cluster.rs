@@ -5,9 +5,13 @@ use tokio_rustls::TlsConnector;
 
 use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
 
-/// Flags for tests that need the first node to remain the leader. With the default timeout, a busy machine can delay
+/// Flags that keep the first node of a [`TestCluster`] the leader. With the default timeout, a busy machine can delay
 /// heartbeats for long enough to cause an election.
-pub const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=2s", "-raft-commit-timeout=100ms"];
+const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=10s", "-raft-commit-timeout=100ms"];
+
+/// A flag for tests that stop the leader and wait for an election. The timeout still leaves room for a stall of several
+/// seconds, both before the leader is stopped and while a request waits for the next leader.
+pub const FAILOVER_FLAG: &str = "-raft-heartbeat-timeout=4s";
 
 pub struct TestCluster {
     temp_dirs: Vec<tempfile::TempDir>,
@@ -16,7 +20,7 @@ pub struct TestCluster {
 }
 
 impl TestCluster {
-    /// Starts one node as a new cluster, and joins two more to it.
+    /// Starts one node as a new cluster, and joins two more to it. The first node remains the leader.
     pub async fn form() -> Self {
         Self::form_with(&[]).await
     }
@@ -34,6 +38,7 @@ impl TestCluster {
             tls,
             nodes: Vec::new(),
         };
+        let args = &[&STABLE_LEADER_FLAGS, args].concat()[..];
         for name in ["n1", "n2", "n3"] {
             let node = match cluster.nodes.first() {
                 None => cluster.spawn_node(name, args),
@@ -81,7 +86,7 @@ async fn wait_for_leader_id(server: &TestServer) -> String {
 
 #[tokio::test]
 async fn all_nodes_return_the_same_responses() {
-    assert_same_responses(&TestCluster::form_with(&STABLE_LEADER_FLAGS).await, "http").await;
+    assert_same_responses(&TestCluster::form().await, "http").await;
 }
 
 /// Runs writes and reads through different nodes, and asserts that the responses do not depend on which node receives
@@ -167,7 +172,7 @@ async fn leadership_is_transferred_on_request_and_on_sigterm() {
 
 #[tokio::test]
 async fn reads_after_a_leader_crash_wait_for_the_next_leader() {
-    let mut cluster = TestCluster::form().await;
+    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
     let followers = cluster.nodes.split_off(1);
     let query = "/db/query?level=linearizable";
     // Make each follower open a connection to the leader.
@@ -184,7 +189,8 @@ async fn reads_after_a_leader_crash_wait_for_the_next_leader() {
 
 #[tokio::test]
 async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
-    let mut cluster = TestCluster::form().await;
+    // Use the default timeout, because detecting the loss takes three timeouts. Any node may be the leader.
+    let mut cluster = TestCluster::form_with(&["-raft-heartbeat-timeout=400ms"]).await;
     let mut gone = cluster.nodes.split_off(1);
     let [second, third] = &gone[..] else {
         panic!("two nodes")
@@ -220,7 +226,7 @@ async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
 
 #[tokio::test]
 async fn removed_node_explains_how_to_rejoin() {
-    let mut cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
+    let mut cluster = TestCluster::form().await;
     let mut third = cluster.nodes.pop().unwrap();
     third.send_signal("KILL");
     third.wait_for_exit().await;
@@ -389,8 +395,7 @@ async fn restarted_node_is_ready_once_it_reports_a_leader() {
 
 #[tokio::test]
 async fn forwarding_timeout_is_an_unknown_outcome_only_for_writes() {
-    // The long timeout prevents an election during the test.
-    let cluster = TestCluster::form_with(&["-raft-heartbeat-timeout", "3s"]).await;
+    let cluster = TestCluster::form().await;
     let [leader, reading, writing] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
@@ -416,7 +421,7 @@ async fn forwarding_timeout_is_an_unknown_outcome_only_for_writes() {
 
 #[tokio::test]
 async fn removed_leader_stops_raft_when_remove_shutdown_flag_is_set() {
-    let cluster = TestCluster::form_with(&["-raft-remove-shutdown"]).await;
+    let cluster = TestCluster::form_with(&["-raft-remove-shutdown", FAILOVER_FLAG]).await;
     let name = wait_for_leader_id(&cluster.nodes[0]).await;
     let position = ["n1", "n2", "n3"].iter().position(|known| *known == name).unwrap();
     let other = &cluster.nodes[(position + 1) % 3];

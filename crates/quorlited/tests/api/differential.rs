@@ -145,8 +145,7 @@ async fn assert_same_content(node: &TestServer, oracle: &Oracle, history: &str) 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn interleaved_sessions_behave_like_sqlite_connections() {
-    // The test must not fail because of an election, however slow the machine is.
-    let cluster = TestCluster::form_with(&["-raft-heartbeat-timeout=10s", "-raft-election-timeout=10s"]).await;
+    let cluster = TestCluster::form().await;
     let mut failed_seeds = Vec::new();
     for seed in seeds() {
         if AssertUnwindSafe(compare_sessions(&cluster, seed))

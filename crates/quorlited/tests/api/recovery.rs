@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::cluster::TestCluster;
+use crate::cluster::{FAILOVER_FLAG, TestCluster};
 use crate::peer_authentication::write_users_file;
 use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
@@ -173,7 +173,7 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
 
 #[tokio::test]
 async fn existing_member_can_restart_while_its_join_target_is_down() {
-    let mut cluster = TestCluster::form().await;
+    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
     for place in [0, 2] {
         cluster.nodes[place].send_signal("KILL");
         cluster.nodes[place].wait_for_exit().await;

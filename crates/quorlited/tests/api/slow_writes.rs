@@ -1,6 +1,6 @@
 //! Tests the ways to stop a write that would never finish: a timeout, cancellation, a disconnect and a shutdown.
 
-use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster};
+use crate::cluster::TestCluster;
 use crate::server::{TestServer, temp_data_dir};
 
 /// A write that never finishes. Each SQLite virtual machine instruction in it is slow, so a limit on the number of
@@ -28,7 +28,7 @@ async fn abandon_endless_write(node: &TestServer, leader: &TestServer) {
 
 #[tokio::test]
 async fn endless_write_can_be_stopped_through_any_node() {
-    let cluster = TestCluster::form_with(&STABLE_LEADER_FLAGS).await;
+    let cluster = TestCluster::form().await;
     let leader = &cluster.nodes[0];
     leader.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     for node in &cluster.nodes[..2] {

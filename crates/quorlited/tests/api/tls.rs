@@ -16,7 +16,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use crate::cluster::{STABLE_LEADER_FLAGS, TestCluster, assert_same_responses};
+use crate::cluster::{TestCluster, assert_same_responses};
 use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 /// A temporary directory of test certificates. [`Certificates::expand_args`] replaces each `@` in a command line with
@@ -195,7 +195,7 @@ async fn cluster_works_with_tls_on_both_ports() {
         "-http-cert @/node.pem -http-key @/node.key \
          -node-cert @/node.pem -node-key @/node.key -node-ca-cert @/ca.pem -node-verify-client",
     );
-    let args: Vec<&str> = args.iter().map(String::as_str).chain(STABLE_LEADER_FLAGS).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let cluster = TestCluster::form_with_tls(Some(certificates.make_connector("ca", None)), &args).await;
     assert_same_responses(&cluster, "https").await;
     let nodes = cluster.nodes[1].get("/nodes").await.json();
