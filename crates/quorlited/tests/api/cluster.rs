@@ -13,6 +13,10 @@ const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=10s", "-raft-co
 /// seconds, both before the leader is stopped and while a request waits for the next leader.
 pub const FAILOVER_FLAG: &str = "-raft-heartbeat-timeout=4s";
 
+/// Flags for a node whose join the test expects to be rejected. A single attempt is not enough, because it may time out
+/// before the rejection arrives.
+pub const QUICK_JOIN_FLAGS: [&str; 2] = ["-join-attempts=5", "-join-interval=10ms"];
+
 pub struct TestCluster {
     temp_dirs: Vec<tempfile::TempDir>,
     tls: Option<TlsConnector>,

@@ -9,7 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use zip::write::SimpleFileOptions;
 
-use crate::cluster::TestCluster;
+use crate::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::headers::sqlite_header_dir;
 use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
@@ -93,7 +93,7 @@ async fn vector_search_works_on_every_node() {
     assert_same_content(&cluster.nodes).await;
 
     let (_temp_dir, dir) = temp_data_dir();
-    let args = ["-node-id", "n5", "-join", &raft, "-join-attempts", "1"];
+    let args = [&["-node-id", "n5", "-join", &raft], &QUICK_JOIN_FLAGS[..]].concat();
     let mut other = TestServer::spawn(&dir, &Addresses::free(), &args);
     other
         .wait_for_log("the cluster uses regexp, uuid, vec, but the joining node was started with no extensions")

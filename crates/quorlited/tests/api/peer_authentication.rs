@@ -2,7 +2,7 @@
 
 use tokio::net::TcpStream;
 
-use crate::cluster::TestCluster;
+use crate::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::server::{Addresses, TestServer, assert_unauthenticated_peer_can_only_join, temp_data_dir};
 
 /// A users file in which any client may read and write, but only the user `node` may join the cluster.
@@ -56,8 +56,8 @@ async fn auth_can_be_enabled_on_one_node_at_a_time() {
     first.wait_ready().await;
     // A node without credentials cannot join.
     let (_other_temp_dir, other) = temp_data_dir();
-    let join = ["-node-id", "n2", "-join", &first.raft, "-join-attempts", "1"];
-    let mut rejected = TestServer::spawn(&other, &Addresses::free(), &join);
+    let join = ["-node-id", "n2", "-join", &first.raft];
+    let mut rejected = TestServer::spawn(&other, &Addresses::free(), &[&join[..], &QUICK_JOIN_FLAGS].concat());
     assert_eq!(rejected.wait_for_exit().await.code(), Some(1));
     assert!(rejected.log().contains("-join-as"), "{}", rejected.log());
     first.stop().await;
@@ -133,8 +133,8 @@ async fn secret_file_can_be_added_with_a_rolling_restart() {
         cluster.nodes.insert(position, node);
     }
     let (_temp_dir, dir) = temp_data_dir();
-    let join = ["-node-id", "n4", "-join", &cluster.nodes[0].raft, "-join-attempts", "1"];
-    let mut rejected = TestServer::spawn(&dir, &Addresses::free(), &join);
+    let join = ["-node-id", "n4", "-join", &cluster.nodes[0].raft];
+    let mut rejected = TestServer::spawn(&dir, &Addresses::free(), &[&join[..], &QUICK_JOIN_FLAGS].concat());
     assert_eq!(rejected.wait_for_exit().await.code(), Some(1));
     assert!(rejected.log().contains("-cluster-secret-file"), "{}", rejected.log());
     TestServer::start(&dir, &[&join[..], &file].concat()).await;

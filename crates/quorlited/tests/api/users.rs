@@ -10,6 +10,7 @@ use hyper::Method;
 use tempfile::TempDir;
 
 use crate::changes::JsonLineStream;
+use crate::cluster::QUICK_JOIN_FLAGS;
 use crate::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
 
 /// The test users. Any client may read a node's status, and nodes join as `ada`, `replica` or `copy`.
@@ -69,14 +70,14 @@ async fn post_as_user(server: &TestServer, user: &str, target: &str, body: &str)
 async fn joining_requires_permission() {
     let mut fixture = AuthFixture::new();
     let leader = fixture.start("n1", USERS_JSON, &[]).await;
-    let join = ["-join", leader.raft.as_str(), "-join-attempts", "1"];
+    let join = ["-join", leader.raft.as_str()];
     for (name, args) in [
         ("anonymous", &[][..]),
         ("unknown", &["-join-as", "eve"]),
         ("voter", &["-join-as", "replica"]),
         ("reader", &["-join-as", "reader", "-raft-non-voter"]),
     ] {
-        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join, args].concat());
+        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join[..], &QUICK_JOIN_FLAGS, args].concat());
         assert_eq!(rejected.wait_for_exit().await.code(), Some(1), "{name}");
         assert!(rejected.log().contains("-join-as"), "{}", rejected.log());
     }
@@ -217,7 +218,7 @@ async fn joining_requires_the_pre_shared_secret() {
     let short = fixture.write_file("short-file", "horse");
     let secret_args = ["-cluster-secret-file", secret.to_str().unwrap()];
     let leader = fixture.start("n1", USERS_JSON, &secret_args).await;
-    let join = ["-join", leader.raft.as_str(), "-join-as", "ada", "-join-attempts", "1"];
+    let join = ["-join", leader.raft.as_str(), "-join-as", "ada"];
     for (name, args, text) in [
         ("open", &[][..], "only one of the two nodes has a -cluster-secret-file"),
         (
@@ -231,7 +232,7 @@ async fn joining_requires_the_pre_shared_secret() {
             "at least 16 characters",
         ),
     ] {
-        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join, args].concat());
+        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join[..], &QUICK_JOIN_FLAGS, args].concat());
         assert_eq!(rejected.wait_for_exit().await.code(), Some(1), "{name}");
         let log = rejected.log();
         assert!(log.contains(text), "{name}: {log}");
