@@ -72,6 +72,17 @@ quorlite() {
   esac
 }
 
+# stream COUNT COMMAND…: runs COMMAND, which never exits, until the current block has printed COUNT non-empty lines.
+stream() {
+  "${@:2}" &
+  local process=$!
+  until [ "$(tr -s '\n' </proc/$$/fd/1 | wc -l)" -ge "$1" ]; do
+    kill -0 "$process" || return
+    sleep 0.05
+  done
+  kill "$process"
+}
+
 # Flags that prevent an unplanned election when a busy machine delays heartbeats. They also give a planned election more
 # time to finish before waiting requests fail.
 SLOW_ELECTIONS='-raft-heartbeat-timeout=4s -raft-commit-timeout=100ms'
