@@ -76,7 +76,7 @@ quorlite() {
 stream() {
   "${@:2}" &
   local process=$!
-  until [ "$(tr -s '\n' </proc/$$/fd/1 | wc -l)" -ge "$1" ]; do
+  until [ "$(grep -c . /proc/$$/fd/1)" -ge "$1" ]; do
     kill -0 "$process" || return
     sleep 0.05
   done
