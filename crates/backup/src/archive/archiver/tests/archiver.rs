@@ -297,6 +297,33 @@ async fn next_leader_uploads_missing_entries_that_precede_a_base_backup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sqlite_upgrade_triggers_a_base_backup() {
+    let fixture = Fixture::new("").await;
+    // This test injects no faults, so storage requests do not need the fixture's short timeout.
+    let config = std::fs::read_to_string(fixture.config.path()).unwrap();
+    std::fs::write(fixture.config.path(), config.replace(r#""1s""#, r#""1m""#)).unwrap();
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_archiver();
+    fixture.wait_until_archived().await;
+    running.stop().await;
+    assert_eq!(fixture.base_backup_count(), 1, "{:?}", fixture.bucket.object_names());
+
+    // Rewrite the last segment as if a leader with another SQLite version had uploaded it.
+    let archive = fixture.create_archiver().archive;
+    let cluster = fixture.node.node.status().cluster_id;
+    let object = archive.list_segments(cluster, 0).await.unwrap().pop().unwrap();
+    let mut segment = archive.fetch_segment(cluster, &object).await.unwrap();
+    segment.release = segment.release.replace(service::node::sqlite_version(), "3.0.0");
+    archive.put_segment(cluster, &object, segment).await.unwrap();
+
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
+    running.stop().await;
+    fixture.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn archive_with_a_diverged_history_is_not_continued() {
     let (fixture, other) = (Fixture::new("").await, Fixture::new("").await);
     let running = fixture.start_archiver();
