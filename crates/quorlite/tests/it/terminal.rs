@@ -9,7 +9,7 @@ use std::time::Instant;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::node::{Node, WAIT_TIMEOUT, http_get};
+use crate::node::{Node, WAIT_TIMEOUT, http_get, wait_until};
 
 const CTRL_C: &str = "\x03";
 const CTRL_D: &str = "\x04";
@@ -255,6 +255,32 @@ fn ctrl_c_cancels_the_statement_without_exiting() {
     }
     terminal.enter_and_wait("SELECT nick FROM pet WHERE id = 1;", "momo");
     terminal.exit();
+}
+
+#[test]
+fn ctrl_c_cancels_a_write_on_the_leader_and_through_a_follower() {
+    // The write has no timeout, so only Ctrl-C can stop it.
+    let leader = Node::start_with(&["-db-write-timeout=0s"]);
+    // A read replica forwards writes like any other follower, but cannot start an election on a slow machine.
+    let replica = Node::start_with(&["-db-write-timeout=0s", "-raft-non-voter=true", "-join", &leader.id()]);
+    leader.execute("CREATE TABLE t(a)");
+    let endless = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n;";
+    let is_write_listed = || {
+        http_get(leader.port, "/quorlite/queries")
+            .unwrap()
+            .contains("RECURSIVE")
+    };
+    for node in [&leader, &replica] {
+        let mut terminal = Terminal::open(node, 120, &[]);
+        terminal.type_keys(&format!("{endless}{ENTER}"));
+        wait_until("the write to start", is_write_listed);
+        terminal.type_keys(CTRL_C);
+        terminal.wait_for_text("cancelled");
+        wait_until("the write to be canceled", || !is_write_listed());
+        terminal.enter_and_wait("INSERT INTO t VALUES(1);", "1 row affected");
+        terminal.exit();
+    }
+    assert_eq!(leader.execute("SELECT a FROM t"), "a\n1\n1\n");
 }
 
 #[test]
