@@ -64,6 +64,64 @@ async fn default_timeout_applies_unless_the_request_sets_its_own() {
 }
 
 #[tokio::test]
+async fn default_timeout_does_not_apply_to_a_load() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-db-write-timeout=1ms"]).await;
+    let dump = "CREATE TABLE t(a); INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c \
+                LIMIT 300000) SELECT max(x) FROM c;";
+    let loaded = server.post_text("/db/load", dump).await;
+    assert!(!loaded.contains("error"), "{loaded}");
+    let rows = server.post_text("/db/query", r#"["SELECT a FROM t"]"#).await;
+    assert!(rows.contains("[[300000]]"), "{rows}");
+    server.stop().await;
+}
+
+/// Waits until `leader` lists exactly `count` running or waiting writes.
+async fn wait_for_write_count(leader: &TestServer, count: usize) {
+    leader
+        .wait_for("/quorlite/queries", |response| {
+            response.json()["queries"].as_array().map(Vec::len) == Some(count)
+        })
+        .await;
+}
+
+#[tokio::test]
+async fn retry_waits_for_the_attempt_whose_client_disconnected() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-db-write-timeout=0s"]).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let (target, insert) = ("/db/execute?timeout=10m", r#"["INSERT INTO t VALUES(1)"]"#);
+    let send_with_key = || server.send(hyper::Method::POST, target, &[("idempotency-key", "once")], insert);
+
+    // The endless write keeps all later writes in the queue until it is canceled.
+    let disconnect_and_retry = async {
+        let endless_id = wait_for_running_write(&server).await;
+        tokio::select! {
+            response = send_with_key() => panic!("the first attempt finished: {}", response.body),
+            response = server.post(target, insert) => panic!("the write without a key finished: {}", response.body),
+            () = wait_for_write_count(&server, 3) => {}
+        }
+        // Both clients have disconnected, but only the write without a key is canceled.
+        wait_for_write_count(&server, 2).await;
+        let cancel_endless_write = async {
+            wait_for_write_count(&server, 3).await;
+            let target = format!("/quorlite/queries?id={endless_id}");
+            assert_eq!(server.send(hyper::Method::DELETE, &target, &[], "").await.status, 200);
+        };
+        tokio::join!(send_with_key(), cancel_endless_write).0
+    };
+    let (_, retried) = tokio::join!(server.post(target, ENDLESS_WRITE), disconnect_and_retry);
+    assert!(retried.body.contains(r#""last_insert_id":1,"#), "{}", retried.body);
+    // The attempts can run in either order, so wait for both before counting the rows.
+    wait_for_write_count(&server, 0).await;
+    let rows = server
+        .post_text("/db/query?level=strong", r#"["SELECT a FROM t"]"#)
+        .await;
+    assert!(rows.contains("[[1]]"), "{rows}");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn running_write_does_not_block_shutdown_or_restart() {
     let (_temp_dir, dir) = temp_data_dir();
     let args = ["-drain-timeout=0s"];
