@@ -9,10 +9,11 @@ use std::time::Instant;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::node::{Node, WAIT_TIMEOUT, http_get};
+use crate::node::{Node, WAIT_TIMEOUT, http_get, wait_until};
 
 const CTRL_C: &str = "\x03";
 const CTRL_D: &str = "\x04";
+const CTRL_L: &str = "\x0c";
 const CTRL_R: &str = "\x12";
 const ENTER: &str = "\r";
 const TAB: &str = "\t";
@@ -85,8 +86,7 @@ impl Terminal {
     /// Waits for the shell's main prompt. Keys that are typed before the prompt appears would go to the running
     /// command.
     fn wait_for_prompt(&mut self) {
-        let is_prompt = |screen: &str| screen.ends_with('>') && !screen.ends_with("...>");
-        self.wait_until("a prompt", |screen| is_prompt(screen.trim_end()));
+        self.wait_until("a prompt", ends_with_prompt);
     }
 
     /// Waits until the screen shows `text`.
@@ -109,11 +109,33 @@ impl Terminal {
         }
     }
 
-    /// Clears the screen, enters `line`, and waits until the screen shows `text`.
-    fn enter_and_wait(&mut self, line: &str, text: &str) -> String {
+    /// Enters `line` on an empty screen, so that later waits cannot match the output of an earlier command.
+    fn enter(&mut self, line: &str) {
         self.wait_for_prompt();
-        self.type_keys(&format!("\x0c{line}{ENTER}"));
-        self.wait_for_text(text)
+        self.type_keys(CTRL_L);
+        self.wait_until("an empty screen", |screen| {
+            !screen.contains('\n') && ends_with_prompt(screen)
+        });
+        self.type_keys(&format!("{line}{ENTER}"));
+    }
+
+    /// Enters `line`, and waits until `text` appears below it. The first line does not count, because the input or the
+    /// port number in the prompt may contain `text` before the command has run.
+    fn enter_and_wait(&mut self, line: &str, text: &str) -> String {
+        self.enter(line);
+        self.wait_until(text, |screen| {
+            screen.split_once('\n').is_some_and(|(_, output)| output.contains(text))
+        })
+    }
+
+    /// Enters `line` repeatedly until the screen shows `text`. The shell omits completions and hints if the node takes
+    /// more than a second to provide them, which can happen on a busy machine.
+    fn enter_until_shown(&mut self, line: &str, text: &str) {
+        wait_until(text, || {
+            self.enter(line);
+            let has_finished = |screen: &str| screen.contains('\n') && ends_with_prompt(screen);
+            self.wait_until("the next prompt", has_finished).contains(text)
+        });
     }
 
     fn exit(mut self) {
@@ -131,6 +153,12 @@ impl Drop for Terminal {
     }
 }
 
+/// Returns whether `screen` ends with the main prompt, as opposed to the continuation prompt.
+fn ends_with_prompt(screen: &str) -> bool {
+    let screen = screen.trim_end();
+    screen.ends_with('>') && !screen.ends_with("...>")
+}
+
 fn start_node_with_pet_table() -> Node {
     let node = Node::start();
     node.execute("CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)");
@@ -143,7 +171,6 @@ fn a_multi_line_statement_prints_a_table() {
     let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("SELECT *{ENTER}FROM pet{ENTER}WHERE id < 3;{ENTER}"));
-    let screen = terminal.wait_for_text("└");
     let table = "\
 ┌────┬──────┬────────┐
 │ id │ nick │ weight │
@@ -152,7 +179,7 @@ fn a_multi_line_statement_prints_a_table() {
 │  2 │ rex  │ NULL   │
 └────┴──────┴────────┘
 ";
-    assert!(screen.contains(table.trim_end()), "{screen}");
+    terminal.wait_for_text(table.trim_end());
     // Ctrl-C discards the current line.
     terminal.wait_for_prompt();
     terminal.type_keys("nonsense");
@@ -214,20 +241,14 @@ fn wide_rows_are_printed_one_cell_per_line_and_long_cells_are_truncated() {
 fn tab_key_completes_names_and_typos_are_underlined() {
     let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
-    terminal.type_keys(&format!("sel{TAB} ni{TAB} from pe{TAB};{ENTER}"));
-    terminal.wait_for_text("select nick from pet;");
+    terminal.enter_until_shown(&format!("sel{TAB} ni{TAB} from pe{TAB};"), "select nick from pet;");
     terminal.wait_for_text("momo");
-    let screen = terminal.enter_and_wait("SELECT nikc FROM pet;", "Did you mean nick?");
-    assert!(screen.contains("SELECT nikc FROM pet\n         ^^^^"), "{screen}");
-    terminal.enter_and_wait("SELECT 1 FROM pets;", "Did you mean pet?");
+    terminal.enter_until_shown("SELECT nikc FROM pet;", "Did you mean nick?");
+    terminal.wait_for_text("SELECT nikc FROM pet\n         ^^^^");
+    terminal.enter_until_shown("SELECT 1 FROM pets;", "Did you mean pet?");
     // The error is at the second FROM.
-    let screen = terminal.enter_and_wait("SELECT 1 FROM pet WHERE FROM 2;", "syntax error");
-    let screen = if screen.contains('^') {
-        screen
-    } else {
-        terminal.wait_for_text("^")
-    };
-    assert!(screen.contains("\n                          ^^^^"), "{screen}");
+    terminal.enter_until_shown("SELECT 1 FROM pet WHERE FROM 2;", "\n                          ^^^^");
+    terminal.wait_for_text("syntax error");
     terminal.enter_and_wait("SELCT 1;", "Did you mean SELECT?");
     terminal.enter_and_wait(".tabels", "did you mean .tables?");
     terminal.wait_for_prompt();
@@ -262,7 +283,8 @@ fn long_results_go_through_the_pager() {
     let node = start_node_with_pet_table();
     let seen = node.path("seen");
     let mut terminal = Terminal::open(&node, 80, &[("PAGER", &format!("tee {seen} | tail -n 3"))]);
-    let numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) SELECT i FROM n;";
+    // The header is as wide as the last row. The column width otherwise depends on how fast the first rows arrive.
+    let numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) SELECT i AS line FROM n;";
     terminal.enter_and_wait(numbers, "│ 5000 │");
     assert_eq!(std::fs::read_to_string(&seen).unwrap().lines().count(), 5004);
     terminal.enter_and_wait("SELECT nick FROM pet;", "momo");
@@ -277,7 +299,7 @@ fn dot_commands_produce_terminal_output() {
     let mut terminal = Terminal::open(&node, 120, &[("EDITOR", &format!("sh {editor}"))]);
     terminal.enter_and_wait(".edit", "SELECT 6 * 7 AS answer;");
     terminal.type_keys(ENTER);
-    terminal.wait_for_text("42");
+    terminal.wait_for_text("42 │");
     terminal.enter_and_wait(
         ".plan SELECT * FROM pet WHERE id = 1",
         "└─ SEARCH pet USING INTEGER PRIMARY KEY (rowid=?)",
