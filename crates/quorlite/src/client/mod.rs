@@ -101,7 +101,7 @@ impl ApiClient {
             .is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL)
         {
             self.last_discovery.set(Some(Instant::now()));
-            self.runtime.block_on(self.nodes.discover(SHORT_TIMEOUT));
+            self.runtime.block_on(self.nodes.discover(CONNECT_TIMEOUT));
         }
     }
 
