@@ -137,10 +137,7 @@ impl RollingRestart {
 
     fn fetch_start_time(&self, member: &Member) -> Result<String, ClientError> {
         let url = format!("{}/status?key=node.start_time", member.api_addr);
-        let response = self
-            .client
-            .fetch(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))?;
-        response.text()
+        self.client.fetch(&OutgoingRequest::get(&url))?.text()
     }
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
