@@ -2,6 +2,8 @@
 
 use std::process::{Command, Output};
 
+use launcher::free_port;
+
 use crate::node::{Node, rqlite_command, run_with_stdin};
 
 fn run_quorlite(line: &str) -> Output {
@@ -10,12 +12,6 @@ fn run_quorlite(line: &str) -> Output {
         .env_remove("RQLITE_HOST")
         .output()
         .unwrap()
-}
-
-/// Returns a port that nothing listens on.
-fn find_closed_port() -> u16 {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().port()
 }
 
 #[test]
@@ -56,7 +52,7 @@ fn rejects_arguments_that_are_not_utf8() {
 
 #[test]
 fn reports_an_unreachable_node() {
-    let port = find_closed_port();
+    let port = free_port();
     let output = run_quorlite(&format!("bench write -n 1 -a 127.0.0.1:{port}"));
     assert_eq!(output.status.code(), Some(1));
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -76,7 +72,7 @@ fn reports_an_unreachable_node() {
 #[test]
 fn fails_over_to_the_next_host() {
     let node = Node::start();
-    let (one, other) = (find_closed_port(), find_closed_port());
+    let (one, other) = (free_port(), free_port());
     let args = [
         "-H",
         "127.0.0.1",
@@ -116,7 +112,7 @@ fn uses_the_http_proxy_except_for_loopback() {
     // proxy.
     let rejected = run("db.invalid", node.port, "");
     assert!(rejected.contains("unrecognized host name db.invalid"), "{rejected}");
-    assert_eq!(run("127.0.0.1", find_closed_port(), ""), "n\n42\n");
+    assert_eq!(run("127.0.0.1", free_port(), ""), "n\n42\n");
     assert!(run("db.invalid", node.port, ".invalid").starts_with("ERR! "));
 }
 

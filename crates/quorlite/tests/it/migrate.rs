@@ -377,7 +377,7 @@ fn concurrent_clients_apply_each_file_once() {
 #[test]
 fn killing_the_leader_or_the_client_never_applies_part_of_a_file() {
     let home = tempfile::tempdir().unwrap();
-    let nodes = SupervisedNode::start_cluster(home.path());
+    let nodes = SupervisedNode::start_cluster(home.path(), &[]);
     let directory = create_migrations_with_log_table();
     let finish = || {
         wait_until("a successful run", || {

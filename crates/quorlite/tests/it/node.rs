@@ -139,16 +139,16 @@ pub struct SupervisedNode {
 }
 
 impl SupervisedNode {
-    /// Starts a three-node cluster. Each node's PID is written to a file in `dir` that is named after the node's
-    /// inter-node address.
+    /// Starts a three-node cluster with extra flags. Each node's PID is written to a file in `dir` that is named after
+    /// the node's inter-node address.
     ///
     /// To simulate an upgrade, write a number N to the file `releases-ahead` in `dir`. Each node that starts afterward
     /// behaves as if it were N versions newer.
-    pub fn start_cluster(dir: &Path) -> Vec<SupervisedNode> {
-        let mut nodes = vec![SupervisedNode::start(dir, &[])];
+    pub fn start_cluster(dir: &Path, flags: &[&str]) -> Vec<SupervisedNode> {
+        let mut nodes = vec![SupervisedNode::start(dir, flags)];
         for _ in 0..2 {
             let join = nodes[0].raft_address.clone();
-            nodes.push(SupervisedNode::start(dir, &["-join", &join]));
+            nodes.push(SupervisedNode::start(dir, &[&["-join", join.as_str()], flags].concat()));
         }
         nodes
     }

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use launcher::poll_until;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -140,17 +141,13 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
         wait_for_writes(numbers, "writing");
         // The proxy was configured with only the first node. It can fail over because it has discovered the other nodes
         // from that node.
-        let first = fetch_leader_id(address).unwrap();
+        let first = poll_until("a leader", || fetch_leader_id(address)).unwrap();
         let frozen = nodes.iter().position(|node| node.id() == first).unwrap();
         send_signal(nodes[frozen].pid(), Signal::STOP);
         wait_for_writes(numbers, "writing without the frozen leader");
         send_signal(nodes[frozen].pid(), Signal::CONT);
-        let mut second = None;
-        wait_until("another leader", || {
-            second = fetch_leader_id(address).filter(|name| *name != first);
-            second.is_some()
-        });
-        let dead = nodes.iter().position(|node| Some(node.id()) == second).unwrap();
+        let second = poll_until("another leader", || fetch_leader_id(address).filter(|id| *id != first)).unwrap();
+        let dead = nodes.iter().position(|node| node.id() == second).unwrap();
         drop(nodes.remove(dead));
         wait_for_writes(numbers, "writing without the dead leader");
     });

@@ -1,9 +1,9 @@
 //! HTTPS tests, using a TLS proxy with generated certificates in front of a real node.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
+use launcher::ServerProcess;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
@@ -11,7 +11,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
-use crate::node::Node;
+use crate::node::{Node, wait_until};
 
 /// A TLS proxy that requires a client certificate. The certificates are written to the node's directory.
 struct Proxy {
@@ -148,18 +148,9 @@ fn never_sends_plaintext_when_tls_is_required() {
     assert!(output.status.success(), "{output:?}");
     let dump = std::fs::read_to_string(&dump).unwrap();
     assert_eq!(dump.matches("request not sent").count(), 4, "{dump}");
-    let mut proxy = Command::new(env!("CARGO_BIN_EXE_quorlite"))
-        .args(["proxy", "-l", "127.0.0.1:0"])
-        .args(args)
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let lines = BufReader::new(proxy.stderr.take().unwrap())
-        .lines()
-        .map_while(Result::ok);
-    let printed: Vec<String> = lines.take_while(|line| !line.contains("listening on")).collect();
-    proxy.kill().unwrap();
-    proxy.wait().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    command.args(["proxy", "-l", "127.0.0.1:0"]).args(args);
+    let proxy = ServerProcess::spawn(command, tempfile::tempfile().unwrap()).unwrap();
     let expected = format!("ignoring http://127.0.0.1:{} because", node.port);
-    assert!(printed.iter().any(|line| line.contains(&expected)), "{printed:?}");
+    wait_until(&expected, || proxy.log().contains(&expected));
 }
