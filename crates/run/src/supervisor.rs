@@ -269,7 +269,7 @@ impl Supervisor<'_> {
                 Err(CopyError::Stale) => {
                     if self.is_cluster_behind(self.app, copy.last_row())? {
                         log_message(CLUSTER_BEHIND_MESSAGE);
-                        (needs_operator, monitor) = (true, LeaseMonitor::default());
+                        (needs_operator, monitor) = (true, LeaseMonitor::after_lost_commits(copy.last_row().1));
                         // The cluster may no longer have the files that this machine synchronized. Clear the baseline,
                         // so that the next takeover preserves local files that differ from the cluster's files.
                         self.save_baseline(Baseline::Unclean(Manifest::new()))?;
@@ -578,10 +578,21 @@ struct LeaseMonitor {
     first_epoch: Option<i64>,
     /// Whether a heartbeat or a change of owner has been observed.
     has_seen_live_owner: bool,
+    /// The epoch of an owner whose commits the cluster has lost. That owner keeps sending heartbeats until its next
+    /// commit fails, so they do not show that an operator has chosen the cluster's state.
+    outdated_epoch: Option<i64>,
     last_message: String,
 }
 
 impl LeaseMonitor {
+    /// Creates a monitor for a cluster that has lost commits of the owner with `epoch`.
+    fn after_lost_commits(epoch: i64) -> LeaseMonitor {
+        LeaseMonitor {
+            outdated_epoch: Some(epoch),
+            ..LeaseMonitor::default()
+        }
+    }
+
     /// Records the latest poll result, `seen`. Returns whether the application has no owner, or its owner has sent no
     /// heartbeat for the whole lease duration. `epoch` identifies this supervisor. If `quorlite run move` has selected
     /// another standby as the successor, this supervisor waits for one lease duration even if there is no owner.
@@ -593,7 +604,7 @@ impl LeaseMonitor {
         match &self.last {
             Some((last, since)) if last == seen => since.elapsed() >= LEASE_DURATION,
             last => {
-                self.has_seen_live_owner |= last.is_some();
+                self.has_seen_live_owner |= last.is_some() && self.outdated_epoch != Some(seen.epoch);
                 self.last = Some((seen.clone(), Instant::now()));
                 false
             }

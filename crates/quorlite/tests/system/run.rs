@@ -361,6 +361,12 @@ fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
     );
     let loaded = load(&format!("{url}?force"));
     assert!(!loaded.contains("error"), "{loaded}");
+    // An idle application keeps running after the restore. Its heartbeats must not convince the standby that the
+    // restored state is current. Each `status` command waits for the next heartbeat.
+    bob.wait_for_log("the cluster is missing commits");
+    for _ in 0..3 {
+        run_subcommand(&node, &["status"]);
+    }
 
     // The application's local files are now newer than the restored cluster. The application must stop until an
     // operator decides which copy to keep.
