@@ -109,6 +109,6 @@ impl ForkConnection {
 
     /// The statement cache is cleared whenever the schema or a setting changes, either of which can change bytecode.
     fn discard_stale_profiles(&self) {
-        self.profiles.set_schema_version(self.cached_connection.cache_version());
+        self.profiles.discard_if_stale(self.cached_connection.cache_version());
     }
 }

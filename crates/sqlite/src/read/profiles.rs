@@ -30,8 +30,8 @@ pub(crate) enum CostProfile {
 /// The cost profiles of SQL strings, shared by all readers of one database or owned by one fork connection.
 pub(crate) struct StatementProfiles {
     pub(super) profiles: Mutex<LruCache<CostProfile>>,
-    /// The version of the schema that the profiles were last used with.
-    schema_version: AtomicI32,
+    /// The version that was last passed to [`Self::discard_if_stale`].
+    version: AtomicI32,
     /// Set when SQLite has reported a corrupt page.
     saw_corruption: AtomicBool,
 }
@@ -40,7 +40,7 @@ impl Default for StatementProfiles {
     fn default() -> Self {
         Self {
             profiles: Mutex::new(LruCache::new(PROFILES_MAX)),
-            schema_version: AtomicI32::new(0),
+            version: AtomicI32::new(0),
             saw_corruption: AtomicBool::new(false),
         }
     }
@@ -57,10 +57,11 @@ impl StatementProfiles {
         self.saw_corruption.swap(false, Ordering::Relaxed)
     }
 
-    /// Discards all profiles if they belong to another version of the schema.
-    pub(crate) fn set_schema_version(&self, version: i32) {
+    /// Discards all profiles if `version` differs from the previous call. `version` must change whenever bytecode can:
+    /// readers pass the schema version, and forks pass the version of their statement cache.
+    pub(crate) fn discard_if_stale(&self, version: i32) {
         let mut profiles = self.profiles.lock();
-        if self.schema_version.swap(version, Ordering::Relaxed) != version {
+        if self.version.swap(version, Ordering::Relaxed) != version {
             profiles.clear();
         }
     }

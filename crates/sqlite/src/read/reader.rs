@@ -439,7 +439,7 @@ impl Reader {
             self.schema_version.set(None);
             self.cached_connection.clear_cache();
             self.authorizer.load_schema(&self.cached_connection)?;
-            self.statement_profiles.set_schema_version(version);
+            self.statement_profiles.discard_if_stale(version);
             self.schema_version.set(Some(version));
         }
         Ok(transaction)
