@@ -5,6 +5,7 @@ use command::request::RequestKind;
 use super::{Fixture, format_reply, make_write_request};
 use crate::open::DatabaseOptions;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::writer::DatabaseWriter;
 
 /// Returns a database that enforces foreign keys, with one row in `parent` and one referencing row in `child`.
 fn database_with_foreign_keys() -> Fixture {
@@ -309,4 +310,21 @@ fn deferring_foreign_keys_under_explain_also_affects_cached_statements() {
     // A replica that has restarted compiles the DELETE with deferred foreign keys, so the request succeeds there.
     let result = db.execute_atomic(&["EXPLAIN PRAGMA defer_foreign_keys=ON", delete, "DELETE FROM restricted"]);
     assert!(!result.contains(FOREIGN_KEY_ERROR), "{result}");
+}
+
+#[test]
+fn foreign_keys_enabled_by_a_request_do_not_apply_to_system_tables() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    let path = db.path();
+    let Fixture { writer, dir, options } = db;
+    drop(writer);
+    // Every commit replaces the row of `sqlite_quorlite`, which would delete the child row if the key were enforced.
+    let sql = "PRAGMA foreign_keys=OFF; CREATE TABLE child(p REFERENCES sqlite_quorlite(id) ON DELETE CASCADE);
+               INSERT INTO child VALUES(1)";
+    rusqlite::Connection::open(&path).unwrap().execute_batch(sql).unwrap();
+    let writer = DatabaseWriter::open(&path, &options).unwrap();
+    let mut db = Fixture { writer, dir, options };
+    assert_eq!(db.execute("PRAGMA foreign_keys=ON; INSERT INTO t VALUES(1)"), "1/1");
+    assert_eq!(db.request("SELECT count(*) AS n FROM child"), "[n: 1]");
 }
