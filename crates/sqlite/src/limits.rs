@@ -15,6 +15,9 @@ const WRITER_PATTERN_BYTES_MAX: i32 = 4096;
 /// large, and Quorlite must still be able to read, hash, dump and reload them.
 pub(crate) const SQLITE_LENGTH_MAX: i32 = 1_000_000_000;
 
+/// Maximum size of a value or row in a statement that runs inline, which bounds the time that each instruction takes.
+pub(crate) const INLINE_VALUE_BYTES_MAX: i32 = 8 * 1024;
+
 /// Limits on the statements of a write. A write that exceeds a limit fails, so all nodes must use the same limits
 /// (invariant D13).
 ///

@@ -162,6 +162,30 @@ pub(crate) fn length_limits(connection: &Connection) -> Result<(i32, i32), Error
     ))
 }
 
+/// Overrides the limits of [`set_length_limits`] until it is dropped.
+pub(crate) struct LengthLimitGuard<'a> {
+    connection: &'a Connection,
+    previous_limits: (i32, i32),
+}
+
+impl<'a> LengthLimitGuard<'a> {
+    pub(crate) fn set(connection: &'a Connection, limits: (i32, i32)) -> Result<Self, Error> {
+        let previous_limits = length_limits(connection)?;
+        set_length_limits(connection, limits)?;
+        Ok(Self {
+            connection,
+            previous_limits,
+        })
+    }
+}
+
+impl Drop for LengthLimitGuard<'_> {
+    fn drop(&mut self) {
+        // Cannot fail, because SQLite accepted these limits before.
+        let _ = set_length_limits(self.connection, self.previous_limits);
+    }
+}
+
 fn set_limits<const N: usize>(connection: &Connection, limits: [(Limit, i32); N]) -> Result<(), Error> {
     limits.into_iter().try_for_each(|(limit, value)| {
         let result = connection.set_limit(limit, value);

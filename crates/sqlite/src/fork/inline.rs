@@ -15,6 +15,7 @@ use rusqlite::ffi;
 
 use crate::error::Error;
 use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
+use crate::limits::INLINE_VALUE_BYTES_MAX;
 use crate::open;
 use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
@@ -25,9 +26,6 @@ const LOOP_OPCODES: [&str; 6] = ["Next", "Prev", "SorterNext", "Yield", "Program
 
 /// The address at which every program continues after its final `Goto` instruction, which is not a loop.
 const PROGRAM_BODY_ADDRESS: i64 = 1;
-
-/// Maximum size of a value or row in a statement that runs inline, which bounds the time that each instruction takes.
-const VALUE_BYTES_MAX: i32 = 8 * 1024;
 
 /// A transaction runs no more statements inline once it has executed for this long in total. A larger transaction may
 /// have to write its changed pages to disk in any statement.
@@ -67,7 +65,11 @@ impl Fork {
             return None;
         }
         let limits = open::length_limits(connection.cached_connection.connection()).ok()?;
-        open::set_length_limits(connection.cached_connection.connection(), (VALUE_BYTES_MAX, limits.1)).ok()?;
+        open::set_length_limits(
+            connection.cached_connection.connection(),
+            (INLINE_VALUE_BYTES_MAX, limits.1),
+        )
+        .ok()?;
         let before = self.run.clone();
         let outcome = self.run(statement, kind, clock_us, seed);
         if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {

@@ -16,7 +16,7 @@
 //! Invariants:
 //! * A statement's profile is discarded when the schema changes or SQLite recompiles the statement.
 //! * A statement is short only if each of its steps takes time linear in the size of the values that the step reads,
-//!   because the quantum can be checked only between steps.
+//!   because the quantum can be checked only between steps. A query that encounters a large value is interrupted too.
 //! * An inline query never waits for a lock or a connection.
 
 use std::time::Duration;
@@ -129,8 +129,8 @@ impl Reader {
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
             match self.run_and_report_result(statement, options, sink) {
                 Ok(flow) if flow.is_continue() => {}
-                // The sink is full, the query has exceeded its step or time budget, or it would have had to wait for a
-                // lock.
+                // The sink is full, the query has exceeded its step or time budget, it has encountered a large value, or
+                // it would have had to wait for a lock.
                 Ok(_) | Err(Error::Interrupted) => {
                     if self.statement_profiles.is_short(&statement.sql) {
                         self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);

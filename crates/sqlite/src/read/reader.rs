@@ -42,7 +42,8 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
-use crate::open::READER_BUSY_TIMEOUT;
+use crate::limits::INLINE_VALUE_BYTES_MAX;
+use crate::open::{LengthLimitGuard, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::profiles::StatementProfiles;
@@ -420,6 +421,12 @@ impl Reader {
         let Some(first) = first else {
             return stop_if_sink_closed(sink.columns(&Columns::default()));
         };
+        // Lower the limits only now, so that they do not apply to loading the schema.
+        let inline_limits = (INLINE_VALUE_BYTES_MAX, INLINE_VALUE_BYTES_MAX);
+        let _length_guard = (self.monitor.is_inline())
+            .then(|| LengthLimitGuard::set(self.connection(), inline_limits))
+            .transpose()
+            .map_err(|_| StopReason::Interrupted(InterruptReason::StepQuantum))?;
         if tail.is_empty() || options.first_only {
             return self.stream_rows(first, &mut bindings, options, sink);
         }
@@ -562,8 +569,8 @@ impl Reader {
         match (error.primary_code(), self.monitor.check()) {
             (ffi::SQLITE_READONLY, _) => Ok(write_in_query_error()),
             (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_error(reason),
-            // An inline query must not wait for a lock. It is rerun on another thread, where SQLite can wait.
-            (ffi::SQLITE_BUSY, _) if self.monitor.is_inline() => Err(Error::Interrupted),
+            // An inline query must not wait for a lock or process a large value. It is rerun on another thread.
+            (ffi::SQLITE_BUSY | ffi::SQLITE_TOOBIG, _) if self.monitor.is_inline() => Err(Error::Interrupted),
             _ => Ok(error.clone()),
         }
     }

@@ -24,7 +24,7 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMEN
 use crate::identifier;
 use crate::integrity::{self, CheckDepth};
 use crate::limits::SQLITE_LENGTH_MAX;
-use crate::open;
+use crate::open::LengthLimitGuard;
 use crate::opened_tables::TableNames;
 use crate::system_tables;
 use crate::write::authorizer;
@@ -506,13 +506,7 @@ impl<'a> Engine<'a> {
     /// Raises the length limits for values and SQL to SQLite's maximum until the returned [`LengthLimitGuard`] is
     /// dropped. This is needed because values that were loaded from a file can exceed the normal limits.
     pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
-        let connection = self.connection();
-        let previous_limits = open::length_limits(connection)?;
-        open::set_length_limits(connection, (SQLITE_LENGTH_MAX, SQLITE_LENGTH_MAX))?;
-        Ok(LengthLimitGuard {
-            connection,
-            previous_limits,
-        })
+        LengthLimitGuard::set(self.connection(), (SQLITE_LENGTH_MAX, SQLITE_LENGTH_MAX))
     }
 
     /// Makes the user statement that is about to run interruptible.
@@ -586,18 +580,5 @@ impl<'a> Engine<'a> {
                 message: format!("{}: {}", error.message, corruption.unwrap_or_default().join("; ")),
             }),
         }
-    }
-}
-
-/// Restores the length limits when dropped. See [`Engine::allow_long_values`].
-pub(crate) struct LengthLimitGuard<'a> {
-    connection: &'a Connection,
-    previous_limits: (i32, i32),
-}
-
-impl Drop for LengthLimitGuard<'_> {
-    fn drop(&mut self) {
-        // Cannot fail, because SQLite accepted these limits before.
-        let _ = open::set_length_limits(self.connection, self.previous_limits);
     }
 }

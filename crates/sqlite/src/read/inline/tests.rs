@@ -201,3 +201,16 @@ fn inline_query_does_not_wait_for_lock() {
     fixture.writer.execute_batch("BEGIN EXCLUSIVE").unwrap();
     assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
 }
+
+#[test]
+fn query_that_encounters_a_large_value_is_rerun_without_the_limit() {
+    let fixture = Fixture::new();
+    let sql = "UPDATE pet SET nick=hex(zeroblob(50000)) WHERE id=2";
+    fixture.writer.execute_batch(sql).unwrap();
+    let mut reader = fixture.open_reader();
+    let query = |id| statement_with_parameter("SELECT length(upper(nick)) FROM pet WHERE id=?", id);
+    run_until_profiled(&mut reader, &query(1));
+    assert!(try_inline_with_defaults(&mut reader, &query(1)).is_some());
+    assert_eq!(try_inline_with_defaults(&mut reader, &query(2)), None);
+    assert_eq!(run_without_inlining(&mut reader, &query(2))[1], "100000");
+}
