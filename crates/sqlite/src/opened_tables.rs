@@ -67,6 +67,8 @@ pub(crate) struct OpenedTables {
     /// Whether the statement uses the value of `sqlite_schema.rootpage`. `EXISTS (SELECT * FROM sqlite_schema)` names
     /// that column but does not use it.
     pub(crate) reads_root_pages: bool,
+    /// Whether one of the statement's triggers uses that value.
+    pub(crate) trigger_reads_root_pages: bool,
 }
 
 impl OpenedTables {
@@ -176,6 +178,8 @@ impl TableNames {
     pub(crate) fn opened_by(&self, statement: &mut CachedStatement<'_>) -> Result<OpenedTables, SqlError> {
         let mut opened = OpenedTables::default();
         let mut schema_cursors = BTreeSet::new();
+        // The statement's own program comes first, followed by the programs of its triggers.
+        let mut program_count = 0;
         statement.for_each_instruction(|instruction| {
             // The columns are the address, the opcode and the operands P1 to P4.
             let &[
@@ -197,12 +201,20 @@ impl TableNames {
                     let name = self.by_root_page.get(&p2).filter(|_| p3 == 0);
                     opened.names.extend(name.cloned());
                 }
-                (b"Column", _) => opened.reads_root_pages |= p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1),
+                (b"Column", _) if p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1) => {
+                    opened.reads_root_pages = true;
+                    opened.trigger_reads_root_pages |= program_count > 1;
+                }
                 // `Init` starts a new program, such as a trigger's. Each program numbers its cursors separately.
-                (b"Init", _) => schema_cursors.clear(),
+                (b"Init", _) => {
+                    program_count += 1;
+                    schema_cursors.clear();
+                }
                 (b"VOpen" | b"VUpdate", CellRef::Text(address)) => {
                     if self.view_readers.contains(address) {
                         opened.extend(&self.opened_through_views);
+                        opened.trigger_reads_root_pages |=
+                            program_count > 1 && self.opened_through_views.reads_root_pages;
                     }
                     match self.by_address.get(address) {
                         Some(name) => drop(opened.names.insert(name.clone())),

@@ -33,8 +33,8 @@ const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBA
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
 const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
-const ROOT_PAGE_MESSAGE: &str =
-    "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write; select only the other columns";
+const ROOT_PAGE_MESSAGE: &str = "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write request or a transaction; select \
+     only the other columns, or send the query on its own";
 const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
 /// The names of SQLite's schema tables. An authorizer call for a write to such a table indicates a schema change.
@@ -72,15 +72,19 @@ pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Au
 pub(super) fn authorize_opened_tables(
     context: &WriterContext,
     opened: &OpenedTables,
-    is_write: bool,
+    sql: &str,
 ) -> Result<(), &'static str> {
-    if opened.reads_root_pages {
-        context.add_flags(StatementFlags::NODE_LOCAL);
-        // VACUUM and schema statements such as DROP read `sqlite_schema.rootpage` internally. That is allowed, because
-        // they cannot store the value in a user's table.
-        if is_write && !context.has_flags(StatementFlags::MAY_REWRITE_ROWS) && !context.is_vacuuming.load(Relaxed) {
-            return Err(ROOT_PAGE_MESSAGE);
-        }
+    // `authorize_read` may have replaced the column with NULL. That is safe, but would silently change the result of a
+    // condition such as `rootpage > 0`. SQLite does not report whether the column was named or came from `*`.
+    let is_root_page = |token: &str| {
+        token
+            .trim_matches(['"', '`', '[', ']'])
+            .eq_ignore_ascii_case("rootpage")
+    };
+    let names_root_pages = context.has_flags(StatementFlags::NODE_LOCAL) && sql::tokenize(sql).any(is_root_page);
+    // DROP TABLE can run a user's triggers through foreign key actions.
+    if opened.trigger_reads_root_pages || (opened.reads_root_pages || names_root_pages) && !needs_root_pages(context) {
+        return Err(ROOT_PAGE_MESSAGE);
     }
     for table_name in &opened.names {
         let column_name = "";
@@ -95,6 +99,12 @@ pub(super) fn authorize_opened_tables(
         authorize_read(context, table_name, column_name)?;
     }
     Ok(())
+}
+
+/// Returns whether the statement is VACUUM or a schema statement such as DROP, for which SQLite reads
+/// `sqlite_schema.rootpage` internally.
+fn needs_root_pages(context: &WriterContext) -> bool {
+    context.has_flags(StatementFlags::MAY_REWRITE_ROWS) || context.is_vacuuming.load(Relaxed)
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
@@ -114,7 +124,7 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
         AuthAction::Read {
             table_name,
             column_name,
-        } => authorize_read(context, table_name, column_name)?,
+        } => return authorize_read(context, table_name, column_name),
         AuthAction::Select => context.add_flags(StatementFlags::SELECT),
         AuthAction::Recursive => {}
         AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
@@ -321,13 +331,13 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
     Ok(())
 }
 
-fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<(), &'static str> {
+fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<Authorization, &'static str> {
     if identifier::is_system_table(table) && !context.is_vacuuming.load(Relaxed) {
         return Err(RESERVED_TABLE_MESSAGE);
     }
     if let Some(name) = strip_prefix_ignore_case(table, "pragma_") {
         if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE) {
-            return Ok(());
+            return Ok(Authorization::Allow);
         }
         if let PragmaDecision::Deny(reason) = decide_pragma(name, None, PragmaForm::Table) {
             return Err(reason);
@@ -339,6 +349,14 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
     {
         context.add_flags(StatementFlags::NODE_LOCAL);
+        // Even a query must not see the value, which could determine whether the query fails, its error message, or how
+        // many random numbers it consumes. Return NULL, so that `SELECT * FROM sqlite_schema` still works. A write that
+        // is being prepared keeps the column, so that `authorize_opened_tables` rejects the write if it uses the value.
+        let is_write = context.has_flags(StatementFlags::DML) || context.has_flags(StatementFlags::SCHEMA);
+        let keeps_column = needs_root_pages(context) || is_write && context.is_preparing.load(Relaxed);
+        if !keeps_column {
+            return Ok(Authorization::Ignore);
+        }
     }
     if context.is_preparing.load(Relaxed) && context.is_virtual_table(table) {
         context.add_flags(StatementFlags::VIRTUAL);
@@ -346,7 +364,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
             context.add_flags(StatementFlags::FTS_RANK);
         }
     }
-    Ok(())
+    Ok(Authorization::Allow)
 }
 
 fn authorize_function(context: &WriterContext, name: &str) -> Authorization {

@@ -127,8 +127,7 @@ impl<'a> Engine<'a> {
             return Ok(());
         }
         let opened = protected_tables.opened_by(statement)?;
-        let is_write = !statement.is_readonly() && !statement.is_explain();
-        authorizer::authorize_opened_tables(self.context, &opened, is_write).map_err(|reason| {
+        authorizer::authorize_opened_tables(self.context, &opened, sql).map_err(|reason| {
             statement.exclude_from_cache();
             SqlError {
                 is_prepare_error: true,

@@ -545,6 +545,31 @@ fn writes_cannot_use_root_pages() {
 }
 
 #[test]
+fn root_pages_cannot_affect_the_outcome_of_a_request() {
+    let mut db = Fixture::new();
+    db.execute(
+        "CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(p REFERENCES parent ON DELETE CASCADE);
+         CREATE VIEW pages AS SELECT rootpage AS page FROM sqlite_schema;
+         CREATE TRIGGER leak BEFORE DELETE ON child BEGIN SELECT json_extract(1, 'x' || page) FROM pages; END",
+    );
+    for sql in [
+        "SELECT json_extract(1, 'x' || rootpage) FROM sqlite_schema",
+        "SELECT CASE WHEN \"rootpage\">5 THEN abs(-9223372036854775808) END FROM sqlite_schema",
+        "WITH guess('rootpage') AS (VALUES(7)) SELECT name FROM sqlite_schema NATURAL JOIN guess",
+        "UPDATE child SET p=(SELECT max(rootpage) FROM sqlite_schema)",
+        "PRAGMA foreign_keys=ON; DROP TABLE parent",
+    ] {
+        let result = db.request(sql);
+        assert!(result.starts_with("!sqlite_schema.rootpage differs"), "{sql}: {result}");
+    }
+    assert_eq!(db.request("SELECT count(page) AS n FROM pages"), "[n: 0]");
+    let renamed = "WITH s(a, b, c, page, e) AS (SELECT * FROM sqlite_master) SELECT count(page) AS n FROM s";
+    assert_eq!(db.request(renamed), "[n: 0]");
+    let row = db.request("SELECT * FROM sqlite_master WHERE name='parent'");
+    assert!(row.contains("rootpage,sql: table,parent,parent,NULL,CREATE"), "{row}");
+}
+
+#[test]
 fn vacuum_into_is_rejected_before_its_file_name_is_evaluated() {
     let endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
     let result = Fixture::new().execute(&format!("VACUUM INTO ({endless})"));
