@@ -18,6 +18,9 @@ use crate::uploader::Uploader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// Makes requests that hang fail quickly. On a busy machine, other requests may time out too.
+const SHORT_TIMEOUT_FIELD: &str = r#""timeout": "1s","#;
+
 struct Fixture {
     node: SingleNode,
     bucket: TestBucket,
@@ -33,7 +36,7 @@ impl Fixture {
         let node = SingleNode::start(Service::new(test_options())).await;
         let config = NamedTempFile::new().unwrap();
         let text = format!(
-            r#"{{"type": "s3", "interval": "1h", "timeout": "1s", "continuous": true, "delay": "10ms", {fields} "sub": {}}}"#,
+            r#"{{"type": "s3", "interval": "1h", "continuous": true, "delay": "10ms", {fields} "sub": {}}}"#,
             bucket.s3_sub_config("db/main.sqlite")
         );
         std::fs::write(config.path(), text).unwrap();
@@ -92,6 +95,14 @@ impl Fixture {
     async fn wait_until_archived(&self) {
         let now = std::time::SystemTime::now();
         self.wait_until(|status| status.restorable_until > Some(now)).await;
+    }
+
+    /// Deletes all applied entries from the log. `take_snapshot` only requests the purge, so this also waits for it.
+    async fn purge_log(&self) {
+        let node = &self.node.node;
+        let applied = node.applied();
+        assert!(node.take_snapshot(Some(0)).await.unwrap());
+        self.wait_until(|_| node.status().purged >= applied).await;
     }
 
     async fn recover_to(&self, until: RecoveryTarget) -> Result<(TempDir, ArchiveReplay), String> {
@@ -230,8 +241,8 @@ async fn recovery_to_a_time_handles_clock_jumps() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn failed_uploads_are_retried_and_a_log_gap_triggers_a_base_backup() {
-    let fixture = Fixture::new("").await;
+async fn failed_uploads_are_retried() {
+    let fixture = Fixture::new(SHORT_TIMEOUT_FIELD).await;
     let running = fixture.start_archiver();
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until_archived().await;
@@ -244,21 +255,34 @@ async fn failed_uploads_are_retried_and_a_log_gap_triggers_a_base_backup() {
         // An upload that failed just before the fault was cleared is retried on the next tick.
         fixture.wait_until(|status| status.error.is_none()).await;
     }
+    running.stop().await;
+    assert_eq!(fixture.base_backup_count(), 1);
+    // Read the archive with the default timeout, so that a slow download does not fail the test.
+    let config = std::fs::read_to_string(fixture.config.path()).unwrap();
+    std::fs::write(fixture.config.path(), config.replace(SHORT_TIMEOUT_FIELD, "")).unwrap();
+    fixture.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn log_gap_triggers_a_base_backup() {
+    let fixture = Fixture::new("").await;
+    // Call `tick` directly until the gap exists. A running archiver could read the entries just before the purge and
+    // upload them just after the fault is cleared, which would leave no gap.
+    let mut archiver = fixture.create_archiver();
+    for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"] {
+        fixture.execute_write(sql).await;
+        archiver.tick().await.unwrap();
+    }
     assert_eq!(fixture.base_backup_count(), 1);
 
     fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
     let lost = fixture.execute_write("INSERT INTO t VALUES(2)").await;
-    fixture
-        .wait_until(|status| {
-            status
-                .error
-                .as_ref()
-                .is_some_and(|error| error.contains("access denied"))
-        })
-        .await;
+    let error = archiver.tick().await.unwrap_err().to_string();
+    assert!(error.contains("access denied"), "{error}");
     fixture.execute_write("INSERT INTO t VALUES(3)").await;
-    assert!(fixture.node.node.take_snapshot(Some(0)).await.unwrap());
+    fixture.purge_log().await;
     fixture.bucket.fail_uploads(None, 0);
+    let running = StoppableTask::start(|stop| archiver.run(stop));
     fixture.wait_until_archived().await;
     assert_eq!(fixture.base_backup_count(), 2);
     running.stop().await;
@@ -334,7 +358,7 @@ async fn long_log_triggers_a_base_backup_and_deletes_expired_objects() {
     let fixture = Fixture::new(r#""keep_days": 7,"#).await;
     fixture.execute_write("CREATE TABLE t(v)").await;
     // Compact the log, so that the first real base backup has a higher index than the fake base backups below.
-    assert!(fixture.node.node.take_snapshot(Some(0)).await.unwrap());
+    fixture.purge_log().await;
     let running = fixture.start_archiver();
     fixture.wait_until_archived().await;
     let cluster = fixture.cluster_id_hex();
