@@ -47,12 +47,15 @@ impl StoppableTask {
 /// pauses before each chunk.
 const RESPONSE_CHUNKS_MAX: u32 = 30;
 
+/// How often a hanging request checks whether [`Fault::Hang`] has been cleared.
+const HANG_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// A fault to inject into requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// Respond with this HTTP status.
     Status(u16),
-    /// Never respond.
+    /// Do not respond, and close the connection when the fault is cleared.
     Hang,
     /// Close the connection without responding.
     Disconnect,
@@ -216,6 +219,12 @@ impl TestBucket {
         lock_state(&self.state).incomplete_uploads.len()
     }
 
+    /// Returns the number of stored parts in S3 multipart uploads that were neither completed nor aborted.
+    pub fn incomplete_parts(&self) -> usize {
+        let state = lock_state(&self.state);
+        state.incomplete_uploads.values().map(|(_, parts)| parts.len()).sum()
+    }
+
     /// Returns the total number of multipart uploads started.
     pub fn uploads_started(&self) -> usize {
         lock_state(&self.state).uploads_started
@@ -231,7 +240,12 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
     while let Some(request) = read_request(&mut stream).await? {
         let fault = lock_state(state).take_fault_for(&request);
         let response = match fault {
-            Some(Fault::Hang) => return std::future::pending().await,
+            Some(Fault::Hang) => {
+                while lock_state(state).fault == Some(Fault::Hang) {
+                    tokio::time::sleep(HANG_POLL_INTERVAL).await;
+                }
+                return Ok(());
+            }
             Some(Fault::Disconnect) => return Ok(()),
             Some(Fault::Status(status)) => Response {
                 body: b"<Error><Code>Broken</Code><Message>as the test wants it</Message></Error>".to_vec(),

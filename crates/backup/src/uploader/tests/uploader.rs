@@ -36,7 +36,7 @@ impl Fixture {
     fn start_uploader(&self, fields: &str) -> StoppableTask {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = format!(
-            r#"{{"type": "s3", "interval": "10ms", "timeout": "1s", {fields} "sub": {}}}"#,
+            r#"{{"type": "s3", "interval": "10ms", {fields} "sub": {}}}"#,
             self.bucket.s3_sub_config("db/main.sqlite")
         );
         std::fs::write(file.path(), text).unwrap();
@@ -71,6 +71,25 @@ impl Fixture {
 
     fn stored_backup(&self) -> Option<Object> {
         self.bucket.object("db/main.sqlite")
+    }
+
+    /// Injects `fault` into the upload of a large backup. Checks that the uploader reports an error that contains
+    /// `expected`, keeps the previous backup, and replaces it after the fault is cleared.
+    async fn assert_upload_recovers_from(&self, fault: Fault, expected: &str) {
+        let before = self.stored_backup();
+        // Let the first part succeed, so that the fault hits in the middle of the upload.
+        self.bucket.fail_uploads(Some(fault), 1);
+        let failed = self.read_counter("num_uploads_fail");
+        self.execute_write("INSERT INTO t VALUES(randomblob(20000000))").await;
+        self.wait_until(|| self.read_counter("num_uploads_fail") > failed).await;
+        let error = || self.node.service.auto_backup().current_state().unwrap().error;
+        self.wait_until(|| error().is_some_and(|error| error.contains(expected)))
+            .await;
+        assert!(self.stored_backup() == before, "{fault:?}");
+        self.bucket.fail_uploads(None, 0);
+        self.wait_until(|| self.stored_backup() != before && error().is_none())
+            .await;
+        assert!(self.stored_backup().unwrap().bytes.len() > 20_000_000);
     }
 }
 
@@ -188,39 +207,31 @@ async fn failed_upload_keeps_the_previous_backup_and_is_retried() {
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader(r#""no_compress": true,"#);
     fixture.wait_until(|| fixture.stored_backup().is_some()).await;
-    let mut before = fixture.stored_backup();
     for (fault, expected) in [
         (Fault::Status(500), "Broken: as the test wants it"),
         (Fault::Status(403), "access denied"),
-        (Fault::Hang, "timed out"),
         (Fault::Disconnect, "main.sqlite"),
     ] {
-        // Let the first part succeed, so that the fault hits in the middle of the upload.
-        fixture.bucket.fail_uploads(Some(fault), 1);
-        let failed = fixture.read_counter("num_uploads_fail");
-        fixture
-            .execute_write("INSERT INTO t VALUES(randomblob(20000000))")
-            .await;
-        fixture
-            .wait_until(|| fixture.read_counter("num_uploads_fail") > failed)
-            .await;
-        let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
-        fixture
-            .wait_until(|| error().is_some_and(|error| error.contains(expected)))
-            .await;
-        assert!(fixture.stored_backup() == before, "{fault:?}");
-        fixture.bucket.fail_uploads(None, 0);
-        fixture
-            .wait_until(|| fixture.stored_backup() != before && error().is_none())
-            .await;
-        assert!(fixture.stored_backup().unwrap().bytes.len() > 20_000_000);
-        before = fixture.stored_backup();
+        fixture.assert_upload_recovers_from(fault, expected).await;
+        let before = fixture.stored_backup();
         fixture.execute_write("DELETE FROM t").await;
         fixture.wait_until(|| fixture.stored_backup() != before).await;
-        before = fixture.stored_backup();
     }
     running.stop().await;
     assert_eq!(fixture.bucket.incomplete_uploads(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upload_that_times_out_is_aborted_and_retried() {
+    let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader(r#""no_compress": true, "timeout": "1s","#);
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.assert_upload_recovers_from(Fault::Hang, "timed out").await;
+    running.stop().await;
+    // Count parts instead of uploads. On a busy machine, the request that starts an upload can time out too. The client
+    // then never receives the ID of that empty upload, and cannot abort it.
+    fixture.wait_until(|| fixture.bucket.incomplete_parts() == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -282,7 +293,8 @@ async fn shutdown_aborts_a_backup_in_progress() {
     fixture.bucket.fail_uploads(Some(Fault::Hang), 1);
     let running = fixture.start_uploader(r#""no_compress": true,"#);
     fixture.wait_until(|| fixture.bucket.uploads_started() == 1).await;
-    running.stop().await;
+    // Signal shutdown before the hanging parts are released. Without the signal, the upload would then succeed.
+    tokio::join!(running.stop(), async { fixture.bucket.fail_uploads(None, 0) });
     assert_eq!(
         (fixture.bucket.incomplete_uploads(), fixture.stored_backup()),
         (0, None)
