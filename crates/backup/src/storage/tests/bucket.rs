@@ -1,5 +1,6 @@
 //! Tests the S3 and Google Cloud Storage clients against the test bucket.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -269,7 +270,19 @@ async fn large_download_arrives_in_several_chunks() {
     assert!(lengths.len() > 1 && lengths.iter().sum::<usize>() == 3 << 20);
 }
 
-#[tokio::test]
+/// Advances Tokio's paused clock no faster than real time, and lets the runtime handle I/O between steps. If the
+/// process stalls, the clock stalls too, so a timeout expires only if the peer really sends nothing.
+async fn run_clock_without_stalls() -> Infallible {
+    let step = Duration::from_millis(10);
+    loop {
+        // Tokio does not advance a paused clock automatically while a blocking task is running.
+        let waiting = tokio::task::spawn_blocking(move || std::thread::park_timeout(step));
+        waiting.await.unwrap();
+        tokio::time::advance(step).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_download_does_not_time_out_while_bytes_arrive() {
     let server = TestBucket::start().await;
     let object = Object {
@@ -283,7 +296,11 @@ async fn slow_download_does_not_time_out_while_bytes_arrive() {
     let read = async |bucket: Destination| -> Vec<Bytes> {
         bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap()
     };
-    let (amazon, google) = tokio::join!(read(amazon), read(open_google_destination(&server, timeout)));
+    let reading = async { tokio::join!(read(amazon), read(open_google_destination(&server, timeout))) };
+    let (amazon, google) = tokio::select! {
+        downloads = reading => downloads,
+        never = run_clock_without_stalls() => match never {},
+    };
     assert!(amazon.concat() == object.bytes && google.concat() == object.bytes);
 }
 
