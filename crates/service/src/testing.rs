@@ -22,7 +22,7 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
 use crate::{Service, ServiceOptions, queue, read};
 
 /// Timeout for any condition that a test waits for.
-pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A single-node cluster and its service.
 pub struct SingleNode {
@@ -98,7 +98,7 @@ async fn open_node_with_clock(
     };
     // The election timeout is long enough to avoid spurious elections on a busy machine.
     let config = Config {
-        election_timeout: Duration::from_millis(1500),
+        election_timeout: Duration::from_secs(5),
         ..Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned())
     };
     Node::open(config, environment).await.expect("could not open the node")

@@ -149,7 +149,7 @@ async fn read_can_be_canceled_by_id() {
 async fn slow_client_receives_full_result_from_spill_file() {
     let mut options: ServiceOptions = test_options();
     // The read spills to a file after waiting for a sixth of this timeout.
-    options.reads.stall_timeout = Duration::from_secs(3);
+    options.reads.stall_timeout = Duration::from_secs(30);
     let single_node = SingleNode::start(Service::new(options)).await;
     let (reads, caller) = (single_node.service.reads(), client_caller());
     let result = single_node
@@ -160,8 +160,9 @@ async fn slow_client_receives_full_result_from_spill_file() {
     };
     let mut slow_body = chunks.next().await.unwrap().unwrap().to_vec();
     // Consume nothing more until the read has finished.
+    let mut poll = tokio::time::interval(Duration::from_millis(5));
     while reads.spilled.load(Ordering::Relaxed) == 0 {
-        tokio::task::yield_now().await;
+        poll.tick().await;
     }
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.unwrap();
@@ -170,7 +171,9 @@ async fn slow_client_receives_full_result_from_spill_file() {
         replay(&chunk, &mut RowEncoder::default()).unwrap();
         slow_body.extend(chunk);
     }
-    let result = single_node
+    // Use a node with a longer stall timeout for the fast client, so that a busy machine does not cause a second spill.
+    let fast_node = start_node(0).await;
+    let result = fast_node
         .service
         .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);
     let ResponseBody::Stream(chunks) = result.await.unwrap().response else {
@@ -181,4 +184,5 @@ async fn slow_client_receives_full_result_from_spill_file() {
     let compared_bytes = fast_body.len() - 64;
     assert!(slow_body.len() > compared_bytes && slow_body[..compared_bytes] == fast_body[..compared_bytes]);
     assert_eq!(reads.spilled.load(Ordering::Relaxed), 1);
+    assert_eq!(fast_node.service.reads().spilled.load(Ordering::Relaxed), 0);
 }
