@@ -23,6 +23,15 @@ fn join_options(targets: &[&TestNode]) -> JoinOptions {
     }
 }
 
+/// Returns options for a join that should succeed. A single attempt times out if the leader takes more than a second to
+/// flush the membership change.
+fn retrying_join_options(targets: &[&TestNode]) -> JoinOptions {
+    JoinOptions {
+        passes: u32::MAX,
+        ..join_options(targets)
+    }
+}
+
 async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error> {
     let joining = join::join(&joiner.node, &joiner.bootstrap, &joiner.client, true, options);
     with_timeout(joining).await
@@ -51,7 +60,9 @@ fn member_names(node: &TestNode) -> Vec<String> {
 async fn join_is_redirected_to_leader() {
     let (leader, followers) = start_cluster(1).await;
     let joiner = TestNode::start("n3").await;
-    run_join(&joiner, &join_options(&[&followers[0]])).await.unwrap();
+    let request = join::make_join_request(&joiner.node, true);
+    let admitted_by = send_join(&joiner, followers[0].address(), &request).await.unwrap();
+    assert_eq!(admitted_by, leader.address());
     assert_eq!(member_names(&leader), ["n1", "n2", "n3"]);
     let requests = [&followers[0], &leader].map(|node| node.cluster_counter("num_join_req"));
     assert_eq!(requests, [1, 1]);
@@ -134,7 +145,7 @@ async fn joiner_stores_secret_before_becoming_member() {
         )
         .await;
     assert!(joined.is_err() && member_names(&leader) == ["n1"]);
-    run_join(&joiner, &join_options(&[&leader])).await.unwrap();
+    run_join(&joiner, &retrying_join_options(&[&leader])).await.unwrap();
     assert!(joiner.bootstrap.secret().is_some() && joiner.bootstrap.secret() == leader.bootstrap.secret());
     joiner.client.describe(leader.address(), TEST_TIMEOUT).await.unwrap();
     let file = std::fs::metadata(joiner.dir.path().join("secret")).unwrap();
@@ -156,7 +167,7 @@ async fn node_id_can_be_reused_only_after_the_old_node_stops() {
         assert!(error.to_string().contains(&text), "{error}");
     }
     followers.remove(0).stop().await;
-    run_join(&twin, &join_options(&[&leader])).await.unwrap();
+    run_join(&twin, &retrying_join_options(&[&leader])).await.unwrap();
     let members = leader.node.members();
     assert!(members.iter().any(|member| member.peer == *twin.peer()), "{members:?}");
 }
@@ -211,7 +222,7 @@ async fn http_address_is_detected() {
 }
 
 fn make_plan(targets: &[&TestNode], expect: usize) -> FormationPlan {
-    FormationPlan::from_flags(join_options(targets), expect, Duration::from_millis(10))
+    FormationPlan::from_flags(retrying_join_options(targets), expect, Duration::from_millis(10))
 }
 
 #[tokio::test]
