@@ -51,15 +51,22 @@ fn operations_queued_during_an_fsync_are_batched() {
     let (_directory, disk) = create_temp_disk();
     let (log, flusher) = open(disk, LogOptions::default()).expect("opens");
     let thread = flusher.spawn();
+    // Block the flusher at the end of its first flush until all other records are queued. With a fast disk, it could
+    // otherwise keep up with this thread and flush each record separately.
+    let (resume_tx, resume) = mpsc::channel::<()>();
+    let block_flusher = Box::new(move |_: Result<(), Error>| assert!(resume.recv().is_err()));
+    log.append(vec![make_record(1, 0, 50)], block_flusher)
+        .expect("appended");
     let (tx, rx) = mpsc::channel();
-    for index in 0..10_000u64 {
+    for index in 1..10_000u64 {
         let tx = tx.clone();
         let done = Box::new(move |result: Result<(), Error>| {
             tx.send((index, result.is_ok())).expect("the receiver should be alive")
         });
         log.append(vec![make_record(1, index, 50)], done).expect("appended");
     }
-    for index in 0..10_000 {
+    drop(resume_tx);
+    for index in 1..10_000 {
         assert_eq!(rx.recv().expect("the callback should run"), (index, true));
     }
     let flushes = log.status().flushes;
@@ -85,9 +92,11 @@ fn readers_never_see_a_recycled_segment() {
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
-                let mut seen = 0;
-                while last.load(Ordering::Relaxed) < 3000 {
-                    let from = last.load(Ordering::Relaxed).saturating_sub(150);
+                // Read at least once after the last append, in case this thread starts late.
+                let (mut seen, mut newest) = (0, 0);
+                while newest < 3000 {
+                    newest = last.load(Ordering::Relaxed);
+                    let from = newest.saturating_sub(150);
                     for found in log.read(from..u64::MAX, 20_000).expect("whole") {
                         assert_eq!(found, make_record(1, found.position.index, 400));
                         seen += 1;
