@@ -192,7 +192,19 @@ fn inline_queries_ignore_connection_limit_and_see_new_generation() {
     let dir = tempfile::tempdir().unwrap();
     let mut generations = GenerationStore::open(dir.path()).unwrap();
     let _writer = create_database_with_value(&generations.current().database(), 1);
-    let readers = new_pool(generations.current(), 2, 2);
+    let options = ReaderPoolOptions {
+        connections_max: 2,
+        idle_max: 2,
+        ..ReaderPoolOptions::default()
+    };
+    // The clock never advances, so that a stalled thread cannot exceed the time limit for inline queries.
+    let now = Instant::now();
+    let readers = ReaderPool::new(
+        generations.current().clone(),
+        DatabaseOptions::default(),
+        options,
+        Arc::new(move || now),
+    );
     let (mut one, mut two) = (readers.check_out(NO_WAIT).unwrap(), readers.check_out(NO_WAIT).unwrap());
     assert_eq!(
         query_integer_inline(&readers, SQL),

@@ -16,6 +16,12 @@ fn new_scheduler(running_max: usize) -> Arc<QueryScheduler> {
     QueryScheduler::new(running_max, Arc::new(Instant::now))
 }
 
+/// Returns a scheduler whose clock never advances, so that a stalled thread cannot make it exceed `running_max`.
+fn new_scheduler_without_stall_timeout(running_max: usize) -> Arc<QueryScheduler> {
+    let now = Instant::now();
+    QueryScheduler::new(running_max, Arc::new(move || now))
+}
+
 fn wait_for_queue_lengths(scheduler: &QueryScheduler, condition: impl Fn(usize, usize) -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -49,7 +55,7 @@ fn spawn_endless_query<'s>(
 
 #[test]
 fn concurrency_limit_is_enforced() {
-    let scheduler = new_scheduler(2);
+    let scheduler = new_scheduler_without_stall_timeout(2);
     let (running, peak) = (AtomicUsize::new(0), AtomicUsize::new(0));
     thread::scope(|scope| {
         for _ in 0..6 {
@@ -99,7 +105,7 @@ fn new_query_is_not_starved_by_endless_queries() {
 
 #[test]
 fn new_queries_run_first_but_resumed_queries_get_every_fourth_slot() {
-    let scheduler = new_scheduler(1);
+    let scheduler = new_scheduler_without_stall_timeout(1);
     let order = Mutex::new(Vec::new());
     thread::scope(|scope| {
         let permit = scheduler.acquire();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
 use rusqlite::Connection;
@@ -179,6 +179,9 @@ fn stream_matches_snapshot_with_concurrent_writes_and_checkpoints() {
     thread::scope(|scope| {
         scope.spawn(|| {
             let writer = Connection::open(&path).unwrap();
+            // A RESTART checkpoint holds the write lock while it waits for the stream, which can take longer than the
+            // default timeout of five seconds.
+            writer.busy_timeout(Duration::from_secs(3600)).unwrap();
             writer.execute_batch("PRAGMA wal_autocheckpoint=0").unwrap();
             for number in (0..=u8::MAX)
                 .cycle()
