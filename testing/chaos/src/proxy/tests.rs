@@ -15,7 +15,8 @@ fn apply_faults_and_measure_delay(route: &RouteFaults, chunk: &mut [u8]) -> Dura
 #[test]
 fn healthy_route_changes_nothing() {
     let mut chunk = [7; 100];
-    assert!(apply_faults_and_measure_delay(&RouteFaults::new(), &mut chunk) < Duration::from_secs(1));
+    let due = RouteFaults::new().apply_faults(&mut chunk, &mut SeededRng::new(1, "chunk"));
+    assert!(due <= Instant::now());
     assert_eq!(chunk, [7; 100]);
 }
 
