@@ -1,14 +1,13 @@
 //! Tests replication, read levels, membership, leadership transfer and catch-up in a three-node cluster.
 
-use std::time::Duration;
-
 use command::request::ReadLevel;
 use store::Error;
 use store::member::{AddMemberOutcome, RemovalPolicy};
 
-use crate::support::{Cluster, config, execute, execute_ok, open, query, reopen, wait_for};
-
-const TIMEOUT: Duration = Duration::from_secs(20);
+use crate::support::{
+    Cluster, TIMEOUT, config, execute, execute_ok, open, query, remove_member_ok, reopen, transfer_leadership_ok,
+    wait_for,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_reach_every_node() {
@@ -130,10 +129,7 @@ async fn any_node_but_the_last_voter_can_be_removed() {
         .filter(|n| *n != leader.peer().name)
         .collect();
     for name in others {
-        leader
-            .remove_member(&name, RemovalPolicy::PreserveQuorum)
-            .await
-            .expect("removed");
+        remove_member_ok(&leader, &name).await;
     }
     assert_eq!(leader.members().len(), 1);
     let error = leader
@@ -159,10 +155,7 @@ async fn leadership_is_transferred_on_request() {
         leader.transfer_leadership(Some(&leader.peer().name), TIMEOUT).await,
         Err(Error::AlreadyLeader)
     ));
-    leader
-        .transfer_leadership(Some(&follower.peer().name), TIMEOUT)
-        .await
-        .expect("leadership transferred");
+    transfer_leadership_ok(&leader, &follower).await;
     wait_for("the new leader", || follower.is_leader().then_some(())).await;
     let single = Cluster::form(&["x"]).await;
     assert!(matches!(

@@ -10,7 +10,7 @@ use store::config::Config;
 use store::{Error, Node};
 
 use crate::load::boot_from_file;
-use crate::support::{Cluster, config, execute_ok, open, query, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, query, reopen, wait_for};
 
 /// Returns the path of the database file in a data directory.
 fn database_path(dir: &Path) -> PathBuf {
@@ -70,10 +70,7 @@ async fn unreadable_database_is_preserved_and_node_resyncs() {
     assert_eq!(count.expect("served"), ["3"]);
     // The resynced node is a regular voter again.
     assert_eq!(node.members().len(), 3);
-    leader
-        .transfer_leadership(Some(&stopped.name), Duration::from_secs(20))
-        .await
-        .ok();
+    leader.transfer_leadership(Some(&stopped.name), TIMEOUT).await.ok();
     let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(4)"])
         .await
         .index;
@@ -146,7 +143,7 @@ async fn corrupt_database_is_rebuilt_from_an_unpurged_log() {
     let dir = cluster.dirs[0].path();
     corrupt_database_file(dir);
     let node = reopen(config(dir, "a", true), &cluster.network).await;
-    node.wait_ready(Duration::from_secs(20)).await.expect("ready");
+    node.wait_ready(TIMEOUT).await.expect("ready");
     assert_eq!(node.content_hash().await.expect("hashable").hash, before);
     assert!(dir.join("db/corrupt-1/db.sqlite").is_file());
 }
@@ -202,7 +199,7 @@ async fn single_node_starts_after_another_program_opened_its_database() {
     run_sql_outside_node(dir, "");
     for _ in 0..2 {
         let node = reopen(config(dir, "a", true), &cluster.network).await;
-        node.wait_ready(Duration::from_secs(20)).await.expect("ready");
+        node.wait_ready(TIMEOUT).await.expect("ready");
         let found = query(&node, "SELECT count(*) FROM t", ReadLevel::Weak).await;
         assert_eq!(found.expect("served"), [count.to_string()]);
         cluster.network.unregister(&node.peer().address);
@@ -303,11 +300,17 @@ async fn node_resyncs_if_log_cannot_rebuild_the_database() {
     let connection = rusqlite::Connection::open(&path).unwrap();
     connection.execute_batch("CREATE TABLE t(id)").unwrap();
     connection.close().unwrap();
-    let mut boot = node.begin_boot().unwrap();
-    boot.upload.write(&std::fs::read(&path).unwrap()).unwrap();
     // Make the `/boot` import time out, so that it never purges the log.
     cluster.network.stall.set_stalled(true);
-    let unknown = node.boot(boot, Duration::from_millis(100)).await;
+    let unknown = loop {
+        let mut boot = node.begin_boot().unwrap();
+        boot.upload.write(&std::fs::read(&path).unwrap()).unwrap();
+        match node.boot(boot, Duration::from_millis(100)).await {
+            // On a busy machine, the request can time out before its entry is proposed.
+            Err(Error::EnqueueTimeout) => {}
+            result => break result,
+        }
+    };
     assert!(matches!(unknown, Err(Error::ApplyTimeout)), "{unknown:?}");
     cluster.network.stall.set_stalled(false);
     wait_for("a boot", || {

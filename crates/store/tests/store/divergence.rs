@@ -144,11 +144,11 @@ async fn quarantine_does_not_fail_in_flight_writes_with_stopped_error() {
 async fn quarantine_rejects_requests_and_survives_restart() {
     let mut cluster = form_diverging_cluster().await;
     let current_leader = elect_leader(&cluster, false).await;
-    // Slow down new connections to delay the resync.
+    // Prevent the resync, so that node c stays in quarantine.
     for name in ["a", "b"] {
         cluster
             .network
-            .set_fault(&format!("{name}:4002"), Some(Fault::Slow(Duration::from_millis(1500))));
+            .set_fault(&format!("{name}:4002"), Some(Fault::RejectsTransfers));
     }
     execute_ok(&current_leader, &[DIVERGING_INSERT]).await;
     let last = write_past_next_state_hash(&cluster).await;
@@ -329,7 +329,7 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
     let last = execute_ok(&leader, &[recursion]).await.index;
     // Node c gives up on the entry only after ten times the duration of the slowest batch on another node. That can
     // take long on a busy machine, so use a generous deadline.
-    let (node_c, deadline) = (node_named(&cluster, "c"), tokio::time::Instant::now() + 15 * TIMEOUT);
+    let (node_c, deadline) = (node_named(&cluster, "c"), tokio::time::Instant::now() + 3 * TIMEOUT);
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     while node_c.applied() < last {
         assert!(poll.tick().await < deadline, "{:?}", node_c.status());

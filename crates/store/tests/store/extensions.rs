@@ -80,6 +80,7 @@ async fn single_node_enables_its_extensions_at_startup() {
         ..config
     };
     let node = open(without, &cluster.network).await.expect("restarted");
+    node.wait_ready(TIMEOUT).await.expect("ready");
     let rejected = execute(&node, &[INSERT_UUID]).await.expect("a reply");
     assert!(format!("{rejected:?}").contains("no such function"), "{rejected:?}");
     node.shutdown().await;

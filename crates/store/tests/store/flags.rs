@@ -3,7 +3,7 @@
 use command::entry::SettingsChange;
 use store::config::Config;
 
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, reopen, transfer_leadership_ok, wait_for};
 
 /// An insert without a matching parent row. It fails if foreign keys are enforced.
 const INSERT_ORPHAN: &str = "INSERT INTO c(p) VALUES(99)";
@@ -39,10 +39,7 @@ async fn node_with_different_flags_uses_cluster_settings() {
         .await;
 
     // The cluster settings stay the same even when node d, whose flags enable foreign keys, becomes the leader.
-    leader
-        .transfer_leadership(Some("d"), TIMEOUT)
-        .await
-        .expect("it takes over");
+    transfer_leadership_ok(&leader, &node).await;
     cluster
         .assert_converged(execute_ok(&node, &[INSERT_ORPHAN]).await.index)
         .await;

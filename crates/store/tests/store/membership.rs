@@ -9,17 +9,16 @@ use store::member::{AddMemberOutcome, NodeId, RemovalPolicy};
 use store::recovery::new_membership;
 
 use crate::crashes::copy_dir;
-use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, reopen, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok, reopen, wait_for,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_leader_steps_down_and_rejects_weak_reads() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let removed = cluster.leader().await;
     execute_ok(&removed, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    removed
-        .remove_member(&removed.peer().name.clone(), RemovalPolicy::PreserveQuorum)
-        .await
-        .expect("other voters stay");
+    remove_member_ok(&removed, &removed.peer().name).await;
     cluster.nodes.retain(|node| node.peer() != removed.peer());
     let next = cluster.leader().await;
     let index = execute_ok(&next, &["INSERT INTO t VALUES(1)"]).await.index;
@@ -52,14 +51,8 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     assert!(text.contains(&dead.name), "{text}");
     execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
     // After the stopped node has been removed, a running node can be removed without losing the quorum.
-    leader
-        .remove_member(&dead.name, RemovalPolicy::PreserveQuorum)
-        .await
-        .expect("two reachable voters remain");
-    leader
-        .remove_member(&live, RemovalPolicy::PreserveQuorum)
-        .await
-        .expect("one reachable voter remains");
+    remove_member_ok(&leader, &dead.name).await;
+    remove_member_ok(&leader, &live).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(leader.members().len(), 1);
 }

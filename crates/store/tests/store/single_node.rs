@@ -96,9 +96,7 @@ async fn acknowledged_writes_survive_restart() {
     let node = open(config(dir.path(), "a", true), &network).await.expect("a new node");
     node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
     assert!(node.is_initialized(), "initialized immediately after bootstrap");
-    node.wait_ready(std::time::Duration::from_secs(10))
-        .await
-        .expect("ready");
+    node.wait_ready(TIMEOUT).await.expect("ready");
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for id in 1..=300 {
         execute_ok(&node, &[&format!("INSERT INTO t VALUES({id})")]).await;
@@ -111,9 +109,7 @@ async fn acknowledged_writes_survive_restart() {
 
     let node = crate::support::reopen(config(dir.path(), "a", true), &network).await;
     assert!(node.is_initialized(), "initialized immediately after opening");
-    node.wait_ready(std::time::Duration::from_secs(10))
-        .await
-        .expect("ready again");
+    node.wait_ready(TIMEOUT).await.expect("ready again");
     assert_eq!(node.peer().id, id);
     assert_eq!(
         query(&node, "SELECT count(*) FROM t", ReadLevel::None)

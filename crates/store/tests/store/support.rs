@@ -17,7 +17,7 @@ use store::config::Config;
 use store::environment::{
     BoxFuture, Channel, Clock, Duplex, Environment, HostMachine, QUEUED_FRAMES_MAX, Random, Runner, Transport,
 };
-use store::member::Peer;
+use store::member::{Peer, RemovalPolicy};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
@@ -25,8 +25,9 @@ use tokio::sync::mpsc;
 
 use crate::disk_stalls::{Stall, StallingDisk};
 
-/// How long a test waits for a condition before it fails.
-pub const TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a test waits for a condition before it fails. On a busy machine, a verification at idle CPU priority may
+/// get no CPU time for a minute before it is retried at a higher priority.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -37,6 +38,8 @@ pub enum Fault {
     Hangs,
     /// Connections succeed, but the peer never reads or responds, like a paused process.
     Unresponsive,
+    /// Connections for database transfers are rejected. Other connections succeed.
+    RejectsTransfers,
     /// Connecting takes this long.
     Slow(Duration),
 }
@@ -94,7 +97,10 @@ impl Transport for TestTransport {
                     });
                     return Ok(Duplex { tx: to, rx: back });
                 }
-                None => {}
+                Some(Fault::RejectsTransfers) if matches!(channel, Channel::Bulk) => {
+                    return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
+                }
+                Some(Fault::RejectsTransfers) | None => {}
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
             let remote = Duplex {
@@ -128,11 +134,12 @@ impl Random for CounterRandom {
     }
 }
 
-/// Returns a node configuration with an election timeout of one second, which tolerates busy machines.
+/// Returns a node configuration with a long election timeout. Most tests assume that the leader does not change, and
+/// with this timeout, it does not unless the machine stalls for more than 4.5 seconds.
 pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
     Config {
         voter,
-        election_timeout: Duration::from_secs(1),
+        election_timeout: Duration::from_secs(3),
         ..Config::new(dir.to_owned(), name.to_owned(), format!("{name}:4002"))
     }
 }
@@ -177,7 +184,9 @@ impl Cluster {
     /// Forms a cluster whose nodes do their blocking work inline instead of on separate threads, so that Tokio's
     /// virtual time does not advance during that work.
     pub async fn form_inline(names: &[&str]) -> Self {
-        Self::form_with_runner(Runner::Inline, names, |_| {}).await
+        // Virtual time does not stall, so a short election timeout is safe.
+        let configure = |config: &mut Config| config.election_timeout = Duration::from_secs(1);
+        Self::form_with_runner(Runner::Inline, names, configure).await
     }
 
     /// Forms a cluster, applying `change` to each node's configuration.
@@ -203,12 +212,12 @@ impl Cluster {
         cluster
     }
 
-    /// Waits for a leader that is ready, and returns it.
+    /// Waits for a leader that is ready and in contact with a quorum, and returns it.
     pub async fn leader(&self) -> Node {
         wait_for("a leader", || {
             self.nodes
                 .iter()
-                .find(|node| node.is_leader() && node.is_ready())
+                .find(|node| node.is_active_leader() && node.is_ready())
                 .cloned()
         })
         .await
@@ -293,6 +302,41 @@ pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
         assert!(!matches!(outcome.kind, Some(OutcomeKind::Error(_))), "{outcome:?}");
     }
     reply
+}
+
+/// Transfers leadership to `successor`, and asserts that it takes over.
+pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
+    // A successor ignores the request unless it has fsynced the leader's whole log.
+    wait_for("an up-to-date successor", || {
+        let status = leader.status();
+        (!status.is_joint && successor.status().flushed >= status.last_log.0).then_some(())
+    })
+    .await;
+    let transferred = retry_while_peers_are_slow(|| leader.transfer_leadership(Some(&successor.peer().name), TIMEOUT));
+    transferred.await.expect("leadership transferred");
+}
+
+/// Removes the member `name`, and asserts that the leader accepts the removal without force.
+pub async fn remove_member_ok(leader: &Node, name: &str) {
+    let removed = retry_while_peers_are_slow(|| leader.remove_member(name, RemovalPolicy::PreserveQuorum));
+    removed.await.expect("removed");
+}
+
+/// Repeats `request` while the leader rejects it because a peer did not respond within one second, which happens to
+/// healthy peers on a busy machine. Returns the last result after [`TIMEOUT`].
+async fn retry_while_peers_are_slow<F: Future<Output = Result<(), Error>>>(
+    request: impl Fn() -> F,
+) -> Result<(), Error> {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    loop {
+        let result = request().await;
+        let is_peer_slow = matches!(&result, Err(Error::Membership(message)) if message.contains("not respond"));
+        if !is_peer_slow || tokio::time::Instant::now() >= deadline {
+            return result;
+        }
+        poll.tick().await;
+    }
 }
 
 pub fn make_read_request(level: ReadLevel) -> ReadRequest {

@@ -180,8 +180,8 @@ fn make_leader_metrics(matched: Option<u64>, last_response: Option<Duration>) ->
     metrics
 }
 
-#[test]
-fn learner_is_promoted_when_caught_up_and_reachable() {
+#[tokio::test(start_paused = true)]
+async fn learner_is_promoted_when_caught_up_and_reachable() {
     let now = Some(Duration::ZERO);
     assert_eq!(
         membership::find_promotable_learner(&make_leader_metrics(Some(9_999), now)),
