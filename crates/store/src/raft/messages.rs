@@ -153,7 +153,11 @@ pub(crate) enum ControlRequestKind {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct ResetFeed {}
+pub(crate) struct ResetFeed {
+    /// The requesting node's applied index. The leader must reach it before concluding that change capture is disabled.
+    #[prost(uint64, tag = "1")]
+    pub index_min: u64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ReadIndexRequest {}

@@ -9,6 +9,7 @@ use crate::raft::proposal::Proposal;
 
 mod encoding;
 mod entry_cache;
+mod feed_reset;
 mod log_check;
 mod members;
 mod pipeline;
