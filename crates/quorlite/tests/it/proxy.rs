@@ -212,6 +212,45 @@ fn writes_wait_while_the_cluster_has_no_leader() {
     assert_eq!(nodes[1].execute("SELECT count(*) AS n FROM t"), "n\n2\n");
 }
 
+/// Runs one statement on the libSQL connection that `baton` identifies, and updates `baton`. Returns the statement's
+/// error, or `None` if it succeeded.
+fn execute_on_connection(address: &str, baton: &mut Value, sql: &str) -> Option<Value> {
+    let body = serde_json::json!({ "baton": baton, "requests": [{ "type": "execute", "stmt": { "sql": sql } }] });
+    let (status, response) = send_request(address, "POST /v2/pipeline", &body.to_string());
+    assert_eq!(status, 200, "{sql}: {response}");
+    let response: Value = serde_json::from_str(&response).unwrap();
+    *baton = response["baton"].clone();
+    response["results"][0].get("error").cloned()
+}
+
+#[test]
+fn a_leader_change_aborts_a_write_transaction_that_wrote_nothing() {
+    let nodes = Node::start_cluster();
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
+    let mut baton = Value::Null;
+    let mut execute = |sql: &str| execute_on_connection(&proxy.address, &mut baton, sql);
+    assert_eq!(execute("CREATE TABLE t (n)"), None);
+    // On a busy machine, the transfer can time out, the transaction can expire, or its read can be confirmed by a
+    // quorum in advance. Repeat the scenario until the leader change is what aborts the transaction.
+    let was_aborted_by_leader_change = (0..20).any(|_| {
+        assert_eq!(execute("BEGIN IMMEDIATE"), None);
+        if let Some(error) = execute("SELECT count(*) FROM t") {
+            assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+        }
+        send_request(&proxy.address, "POST /leader?wait", "");
+        let Some(error) = execute("COMMIT") else { return false };
+        assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+        assert_eq!(execute("ROLLBACK"), None);
+        error["message"].as_str().unwrap().contains("no longer the leader")
+    });
+    assert!(was_aborted_by_leader_change);
+    // The connection is in autocommit mode again, so another client sees its write.
+    assert_eq!(execute("INSERT INTO t VALUES(1)"), None);
+    let count = "[\"SELECT count(*) FROM t\"]";
+    let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
+    assert!(response.contains("[[1]]"), "{response}");
+}
+
 /// The request line and headers of each POST request that a relay has received, in lower case.
 type RelayedRequests = Arc<Mutex<Vec<String>>>;
 
