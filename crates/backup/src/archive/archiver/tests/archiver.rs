@@ -323,9 +323,6 @@ async fn next_leader_uploads_missing_entries_that_precede_a_base_backup() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sqlite_upgrade_triggers_a_base_backup() {
     let fixture = Fixture::new("").await;
-    // This test injects no faults, so storage requests do not need the fixture's short timeout.
-    let config = std::fs::read_to_string(fixture.config.path()).unwrap();
-    std::fs::write(fixture.config.path(), config.replace(r#""1s""#, r#""1m""#)).unwrap();
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_archiver();
     fixture.wait_until_archived().await;
