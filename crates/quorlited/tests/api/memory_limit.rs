@@ -129,7 +129,7 @@ async fn query_and_write_results_that_do_not_fit_fail_with_an_error() {
     let returning = "INSERT INTO t VALUES(zeroblob(1000000)) RETURNING a";
     for (target, body) in [
         ("/db/query", json!(["SELECT hex(zeroblob(20000000))"])),
-        ("/db/subscribe", json!([escaped])),
+        ("/db/subscribe?timeout=10m", json!([escaped])),
         ("/v2/pipeline", pipeline),
         ("/db/execute?stored_values&pretty", json!([returning])),
     ] {
