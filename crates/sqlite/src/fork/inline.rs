@@ -76,10 +76,15 @@ impl Fork {
             self.has_ended = true;
             return Some(Err(ForkError::Node(error)));
         }
-        let is_too_big = |error: &SqlError| error.primary_code() == ffi::SQLITE_TOOBIG;
+        // SQLite discards an error message that exceeds the length limit, and the message of a function or a CHECK
+        // constraint can be long. The result would then differ when the transaction is replayed.
+        let needs_rerun = |error: &SqlError| {
+            matches!(error.primary_code(), ffi::SQLITE_TOOBIG | ffi::SQLITE_ERROR)
+                || error.code == ffi::SQLITE_CONSTRAINT_CHECK
+        };
         match outcome {
             // The statement has been rolled back to its savepoint, like any statement that fails.
-            Ok(output) if !output.ended_transaction && output.result.error().is_some_and(is_too_big) => {
+            Ok(output) if !output.ended_transaction && output.result.error().is_some_and(needs_rerun) => {
                 self.run = before;
                 None
             }

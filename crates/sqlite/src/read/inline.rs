@@ -129,8 +129,8 @@ impl Reader {
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
             match self.run_and_report_result(statement, options, sink) {
                 Ok(flow) if flow.is_continue() => {}
-                // The sink is full, the query has exceeded its step or time budget, it has encountered a large value, or
-                // it would have had to wait for a lock.
+                // The sink is full, the query has exceeded its step or time budget, it has failed or encountered a large
+                // value, or it would have had to wait for a lock.
                 Ok(_) | Err(Error::Interrupted) => {
                     if self.statement_profiles.is_short(&statement.sql) {
                         self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);

@@ -569,8 +569,11 @@ impl Reader {
         match (error.primary_code(), self.monitor.check()) {
             (ffi::SQLITE_READONLY, _) => Ok(write_in_query_error()),
             (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_error(reason),
-            // An inline query must not wait for a lock or process a large value. It is rerun on another thread.
-            (ffi::SQLITE_BUSY | ffi::SQLITE_TOOBIG, _) if self.monitor.is_inline() => Err(Error::Interrupted),
+            // An inline query must not wait for a lock or process a large value. It is rerun on another thread. So is
+            // a query whose function fails, because SQLite discards an error message that exceeds the length limit.
+            (ffi::SQLITE_BUSY | ffi::SQLITE_TOOBIG | ffi::SQLITE_ERROR, _) if self.monitor.is_inline() => {
+                Err(Error::Interrupted)
+            }
             _ => Ok(error.clone()),
         }
     }

@@ -72,3 +72,25 @@ fn statement_that_encounters_a_large_value_has_no_effect_inline() {
     assert_eq!(changed_rows(&update), 1);
     assert_eq!(changed_rows(&Statement::new("DELETE FROM t WHERE n = 1")), 2);
 }
+
+#[test]
+fn long_error_message_is_not_lost_inline() {
+    for (sql, message) in [
+        ("SELECT json_extract('{}', path) FROM t WHERE id = 1", "bad JSON path"),
+        (
+            "INSERT INTO u VALUES((SELECT n FROM t WHERE id = 1))",
+            "CHECK constraint failed",
+        ),
+    ] {
+        let mut database = TestDatabase::new();
+        database.apply_write("CREATE TABLE t(id INTEGER PRIMARY KEY, n, path); INSERT INTO t VALUES(1, 0, '$')");
+        database.apply_write(&format!("CREATE TABLE u(n CHECK(n /* {} */ < 9))", "x".repeat(9000)));
+        assert!(becomes_short(&database, sql, 1000), "{sql}");
+        // The path is within the length limit for inline statements, but an error message that quotes it is not.
+        database.apply_write("UPDATE t SET n = 9, path = hex(zeroblob(4090))");
+        let (mut client, statement) = (database.begin_transaction(), Statement::new(sql));
+        let inline = client.fork.run_inline(&statement, RequestKind::Request, CLOCK_US, 1);
+        assert!(inline.is_none(), "{sql}");
+        assert!(client.run(sql).contains(message), "{sql}");
+    }
+}

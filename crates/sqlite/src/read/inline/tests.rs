@@ -214,3 +214,18 @@ fn query_that_encounters_a_large_value_is_rerun_without_the_limit() {
     assert_eq!(try_inline_with_defaults(&mut reader, &query(2)), None);
     assert_eq!(run_without_inlining(&mut reader, &query(2))[1], "100000");
 }
+
+#[test]
+fn long_error_message_is_not_lost_inline() {
+    let fixture = Fixture::new();
+    // The value is within the length limit for inline queries, but an error message that quotes it is not.
+    let sql = "UPDATE pet SET nick=hex(zeroblob(4090)) WHERE id=2";
+    fixture.writer.execute_batch(sql).unwrap();
+    let mut reader = fixture.open_reader();
+    let sql = "SELECT json_extract('{}', iif(id=1, '$', nick)) FROM pet WHERE id=?";
+    let query = |id| statement_with_parameter(sql, id);
+    run_until_profiled(&mut reader, &query(1));
+    assert!(try_inline_with_defaults(&mut reader, &query(1)).is_some());
+    assert_eq!(try_inline_with_defaults(&mut reader, &query(2)), None);
+    assert!(run_without_inlining(&mut reader, &query(2))[1].contains("bad JSON path"));
+}
