@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use launcher::poll_until;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -140,17 +141,13 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
         wait_for_writes(numbers, "writing");
         // The proxy was configured with only the first node. It can fail over because it has discovered the other nodes
         // from that node.
-        let first = fetch_leader_id(address).unwrap();
+        let first = poll_until("a leader", || fetch_leader_id(address)).unwrap();
         let frozen = nodes.iter().position(|node| node.id() == first).unwrap();
         send_signal(nodes[frozen].pid(), Signal::STOP);
         wait_for_writes(numbers, "writing without the frozen leader");
         send_signal(nodes[frozen].pid(), Signal::CONT);
-        let mut second = None;
-        wait_until("another leader", || {
-            second = fetch_leader_id(address).filter(|name| *name != first);
-            second.is_some()
-        });
-        let dead = nodes.iter().position(|node| Some(node.id()) == second).unwrap();
+        let second = poll_until("another leader", || fetch_leader_id(address).filter(|id| *id != first)).unwrap();
+        let dead = nodes.iter().position(|node| node.id() == second).unwrap();
         drop(nodes.remove(dead));
         wait_for_writes(numbers, "writing without the dead leader");
     });
@@ -210,6 +207,45 @@ fn writes_wait_while_the_cluster_has_no_leader() {
         assert!(status == 200 && !response.contains("error"), "{status} {response}");
     }
     assert_eq!(nodes[1].execute("SELECT count(*) AS n FROM t"), "n\n2\n");
+}
+
+/// Runs one statement on the libSQL connection that `baton` identifies, and updates `baton`. Returns the statement's
+/// error, or `None` if it succeeded.
+fn execute_on_connection(address: &str, baton: &mut Value, sql: &str) -> Option<Value> {
+    let body = serde_json::json!({ "baton": baton, "requests": [{ "type": "execute", "stmt": { "sql": sql } }] });
+    let (status, response) = send_request(address, "POST /v2/pipeline", &body.to_string());
+    assert_eq!(status, 200, "{sql}: {response}");
+    let response: Value = serde_json::from_str(&response).unwrap();
+    *baton = response["baton"].clone();
+    response["results"][0].get("error").cloned()
+}
+
+#[test]
+fn a_leader_change_aborts_a_write_transaction_that_wrote_nothing() {
+    let nodes = Node::start_cluster();
+    let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
+    let mut baton = Value::Null;
+    let mut execute = |sql: &str| execute_on_connection(&proxy.address, &mut baton, sql);
+    assert_eq!(execute("CREATE TABLE t (n)"), None);
+    // On a busy machine, the transfer can time out, the transaction can expire, or its read can be confirmed by a
+    // quorum in advance. Repeat the scenario until the leader change is what aborts the transaction.
+    let was_aborted_by_leader_change = (0..20).any(|_| {
+        assert_eq!(execute("BEGIN IMMEDIATE"), None);
+        if let Some(error) = execute("SELECT count(*) FROM t") {
+            assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+        }
+        send_request(&proxy.address, "POST /leader?wait", "");
+        let Some(error) = execute("COMMIT") else { return false };
+        assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
+        assert_eq!(execute("ROLLBACK"), None);
+        error["message"].as_str().unwrap().contains("no longer the leader")
+    });
+    assert!(was_aborted_by_leader_change);
+    // The connection is in autocommit mode again, so another client sees its write.
+    assert_eq!(execute("INSERT INTO t VALUES(1)"), None);
+    let count = "[\"SELECT count(*) FROM t\"]";
+    let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
+    assert!(response.contains("[[1]]"), "{response}");
 }
 
 /// The request line and headers of each POST request that a relay has received, in lower case.
