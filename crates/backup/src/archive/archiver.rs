@@ -112,6 +112,9 @@ struct ArchiveState {
     /// True if the cluster has no base backup yet and the archiver should still try to archive the log from its first
     /// entry (see `Archiver::archive_from_start`).
     needs_initial_backup: bool,
+    /// After an upgrade, the versions that the archived log was written with. Segments keep these versions until the new
+    /// base backup is complete, so that the next leader takes the base backup if this leader fails first.
+    previous_release: Option<String>,
 }
 
 /// A base backup upload in progress.
@@ -387,6 +390,7 @@ impl Archiver {
             base: None,
             bytes_since_base: 0,
             needs_initial_backup: false,
+            previous_release: None,
         };
         let segment = match &object {
             Some(object) => self.ignore_undecryptable(self.archive.fetch_segment(cluster, object).await)?,
@@ -406,6 +410,7 @@ impl Archiver {
                 // Another Quorlite release wrote the segment. Force a base backup, because this release may apply the
                 // archived entries differently.
                 state.bytes_since_base = u64::MAX;
+                state.previous_release = Some(segment.release);
             }
         }
         let has_readable_log = state.last > 0;
@@ -468,6 +473,9 @@ impl Archiver {
 
     async fn upload_segment(&self, state: &mut ArchiveState, mut segment: ArchiveSegment) -> Result<(), Error> {
         segment.contiguous_after = state.contiguous_after;
+        if let Some(release) = &state.previous_release {
+            segment.release.clone_from(release);
+        }
         let time_us = segment.record_clock_regressions(&state.clock_regressions, state.time_us)?;
         let clock_regressions = segment.clock_regressions.clone();
         let (first, last) = segment.range();
@@ -565,7 +573,7 @@ impl Archiver {
         match task.await.unwrap_or_else(|error| Err(Error::Copy(error.to_string()))) {
             Ok(bytes) => {
                 info!(index = base.index, bytes, "uploaded base backup");
-                self.upload_error = None;
+                (self.upload_error, state.previous_release) = (None, None);
                 if base.index >= state.contiguous_after {
                     state.base = Some(base);
                 }

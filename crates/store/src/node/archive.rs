@@ -191,8 +191,8 @@ pub struct ArchiveSegment {
     /// The log index from which the log archive has no gaps up to the end of this segment. Set by the archiver.
     #[prost(uint64, tag = "5")]
     pub contiguous_after: u64,
-    /// The Quorlite and SQLite versions that applied the entries; see [`release_versions`]. Replaying the entries with a
-    /// different release may produce different content.
+    /// The Quorlite and SQLite versions that took the base backup before these entries; see [`release_versions`].
+    /// Replaying the entries with a different release may produce different content.
     #[prost(string, tag = "6")]
     pub release: String,
     /// Content hashes from recent verifications. Verification runs in the background and is slow, so these hashes

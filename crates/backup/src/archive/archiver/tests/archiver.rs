@@ -74,8 +74,8 @@ impl Fixture {
     }
 
     fn archive_status(&self) -> ArchiveStatus {
-        let status = self.node.service.auto_backup().current_state().unwrap();
-        status.archive.unwrap_or_default()
+        let status = self.node.service.auto_backup().current_state();
+        status.and_then(|status| status.archive).unwrap_or_default()
     }
 
     async fn wait_until(&self, condition: impl Fn(&ArchiveStatus) -> bool) {
@@ -337,10 +337,18 @@ async fn sqlite_upgrade_triggers_a_base_backup() {
     segment.release = segment.release.replace(service::node::sqlite_version(), "3.0.0");
     archive.put_segment(cluster, &object, segment).await.unwrap();
 
-    fixture.execute_write("INSERT INTO t VALUES(1)").await;
-    let running = fixture.start_archiver();
-    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
-    running.stop().await;
+    let mut archiver = fixture.create_archiver();
+    let mut archive_one_write = async || {
+        let index = fixture.execute_write("INSERT INTO t VALUES(1)").await;
+        archiver.tick().await.unwrap();
+        let object = archive.list_segments(cluster, index - 1).await.unwrap().pop().unwrap();
+        archive.fetch_segment(cluster, &object).await.unwrap().release
+    };
+    // Until the base backup is complete, a new leader must still see the old version.
+    assert!(archive_one_write().await.contains("3.0.0"));
+    let upgraded = async { while archive_one_write().await.contains("3.0.0") {} };
+    tokio::time::timeout(TEST_TIMEOUT, upgraded).await.unwrap();
+    assert_eq!(fixture.base_backup_count(), 2);
     fixture.assert_archive_matches_node().await;
 }
 
