@@ -256,13 +256,17 @@ impl<'a> Engine<'a> {
             if let Err(recorded) = disk::check_failure(&what) {
                 return recorded;
             }
+            let is_duplicate_key =
+                [ffi::SQLITE_CONSTRAINT_PRIMARYKEY, ffi::SQLITE_CONSTRAINT_UNIQUE].contains(&error.code);
             let (code, message) = (error.primary_code(), error.message);
             match code {
                 // System tables can be corrupt like any other table. It is also possible that an earlier user statement
                 // hit corruption that the integrity check does not detect. SQLite then rejects every later write in the
                 // transaction.
                 ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Error::CorruptDatabase { what, message },
-                _ if self.without_authorizer(system_tables::has_corrupt_definition) => {
+                // An internal INSERT always uses a new key, e.g. the current log index. If the key exists, the system
+                // table contains rows that the log never wrote, e.g. after the disk wrote a page at the wrong offset.
+                _ if is_duplicate_key || self.without_authorizer(system_tables::has_corrupt_definition) => {
                     Error::CorruptDatabase { what, message }
                 }
                 _ => Error::NodeFailure { what, message },

@@ -15,6 +15,7 @@ use crate::ffi::vfs;
 use crate::open::DatabaseOptions;
 use crate::system_tables::has_corrupt_definition;
 use crate::write::checkpoint::Checkpointer;
+use crate::write::idempotency::{StoredKey, StoredReply};
 use crate::write::writer::DatabaseWriter;
 
 /// Size of the WAL header, which is followed by frames. Each frame is a frame header and a page.
@@ -428,4 +429,26 @@ fn bit_flip_in_a_system_table_definition_is_detected() {
         .find_reply(1)
         .unwrap_err();
     assert!(matches!(error, Error::CorruptDatabase { .. }), "{error}");
+}
+
+/// A misdirected write can replace a page of a system table with a valid page of another table. SQLite then reports no
+/// corruption, but finds the other table's rowids.
+#[test]
+fn unexpected_key_in_a_system_table_is_reported_as_corruption() {
+    let mut fixture = create_populated_database();
+    let writer = &mut fixture.writer;
+    writer.begin().unwrap();
+    let key_at = |index| StoredKey {
+        index,
+        ..StoredKey::default()
+    };
+    writer.store_reply(StoredReply::default(), b"reply").unwrap();
+    writer.store_key("key", &key_at(1)).unwrap();
+    for result in [
+        writer.store_reply(StoredReply::default(), b"same log index"),
+        writer.store_key("same log index", &key_at(1)),
+        writer.store_key("key", &key_at(2)),
+    ] {
+        assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
+    }
 }
