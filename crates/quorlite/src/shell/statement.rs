@@ -1,10 +1,13 @@
 //! Sends statements, and prints their results and errors.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::rc::Rc;
+use std::time::Duration;
 
 use serde_json::Value;
+use sql::StatementKind;
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
@@ -15,6 +18,9 @@ use crate::shell::query::make_json_body;
 use crate::shell::session::{InputSource, Session};
 use crate::shell::transaction_state::Location;
 use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
+
+/// The largest `db_timeout` that the server can parse, which is about 292 years.
+const STATEMENT_TIMEOUT_MAX: Duration = Duration::from_nanos(i64::MAX.unsigned_abs());
 
 /// The outcome of a request.
 #[derive(Debug)]
@@ -139,8 +145,11 @@ pub fn send_and_print(
 ) -> Result<RequestOutcome, ClientError> {
     let client = Rc::clone(&session.client);
     let texts = batch.texts;
-    let path = path_with_parameters(session, path, batch);
-    let mut request = OutgoingRequest::post(&path, make_json_body(texts)).with_timeout(http_timeout(session, batch));
+    let (statements, db_timeout) = apply_timeout_pragmas(session, texts);
+    let statements: Vec<&str> = statements.iter().map(|text| &**text).collect();
+    let path = path_with_parameters(session, path, batch, db_timeout);
+    let timeout = http_timeout(session, batch, db_timeout);
+    let mut request = OutgoingRequest::post(&path, make_json_body(&statements)).with_timeout(timeout);
     if !batch.is_whole_session {
         request = request.in_session(&session.transaction.headers);
     }
@@ -190,6 +199,27 @@ pub fn send_and_print(
     }
 }
 
+/// Carries out each `PRAGMA db_timeout` in `texts` like the `.timeout` command. Returns the statements to send, and the
+/// timeout for their request, which is the longest timeout that is set for any of the other statements.
+///
+/// The server accepts this PRAGMA only as a separate request, which would split an atomic batch. The PRAGMA is therefore
+/// replaced with a query that returns the same result, e.g. `SELECT 600000 AS db_timeout`.
+pub fn apply_timeout_pragmas<'t>(session: &mut Session, texts: &[&'t str]) -> (Vec<Cow<'t, str>>, Duration) {
+    let (mut statements, mut longest) = (Vec::new(), Duration::ZERO);
+    for &text in texts {
+        if let StatementKind::Timeout(milliseconds) = sql::classify(text) {
+            let timeout = milliseconds.map_or(session.settings.timeout, Duration::from_millis);
+            session.settings.timeout = timeout.min(STATEMENT_TIMEOUT_MAX);
+            let query = format!("SELECT {} AS db_timeout", session.settings.timeout.as_millis());
+            statements.push(Cow::Owned(query));
+        } else {
+            longest = longest.max(session.settings.timeout);
+            statements.push(Cow::Borrowed(text));
+        }
+    }
+    (statements, longest)
+}
+
 /// Counts and prints the `errors` of `batch`, unless they were already printed among its results.
 fn report_statement_errors(
     session: &mut Session,
@@ -216,17 +246,17 @@ fn report_statement_errors(
 
 /// Returns the client-side timeout for `batch`. Unless the user set `--http-timeout`, writes have no client-side
 /// timeout, because disconnecting would cancel a write that is still within the server's time limit. The same applies
-/// to queries if the user has set a limit with `.timeout`.
-fn http_timeout(session: &Session, batch: &StatementBatch<'_>) -> RequestTimeout {
+/// to queries if the user has set a limit, `db_timeout`.
+fn http_timeout(session: &Session, batch: &StatementBatch<'_>, db_timeout: Duration) -> RequestTimeout {
     let is_read = batch.texts.iter().all(|text| syntax::looks_like_query(text));
-    match session.has_http_timeout || is_read && session.settings.timeout.is_zero() {
+    match session.has_http_timeout || is_read && db_timeout.is_zero() {
         true => batch.timeout,
         false => RequestTimeout::None,
     }
 }
 
 /// Returns `path` with the URL parameters that the session's settings and `batch` require.
-fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>) -> String {
+fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>, db_timeout: Duration) -> String {
     let mut path = format!("{path}?{}", session.query_parameters());
     if batch.texts.len() > 1 {
         // Quorlite makes a multi-statement request atomic by default, but rqlite does so only if the `transaction`
@@ -236,8 +266,8 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     if batch.timeout == RequestTimeout::None {
         path.push_str("&timeout=10m");
     }
-    if !session.settings.timeout.is_zero() {
-        path = format!("{path}&db_timeout={}us", session.settings.timeout.as_micros());
+    if !db_timeout.is_zero() {
+        path = format!("{path}&db_timeout={}us", db_timeout.as_micros());
     }
     if session.settings.timer {
         path.push_str("&timings");

@@ -22,7 +22,7 @@ use sql::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
-use crate::shell::statement::{RequestOutcome, StatementBatch, send_batch, send_load_request};
+use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch, send_load_request};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
 use crate::syntax;
 
@@ -424,15 +424,18 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
 
 /// Sends a buffered transaction to `/db/load`.
 fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
+    // A load has no timeout, so `PRAGMA db_timeout` affects only later requests.
+    let (statements, _) = apply_timeout_pragmas(session, &texts);
     let (mut text, mut line) = ("BEGIN;".to_owned(), 1);
-    for (statement, location) in open.statements.iter().zip(&open.locations) {
+    for (statement, location) in statements.iter().zip(&open.locations) {
         // Pad with newlines so that each statement keeps its line number from the script, because the server's error
         // messages include line numbers.
         let padding = location
             .as_ref()
             .map_or(0, |location| location.line.saturating_sub(line));
         // Put the semicolon on a new line, because the statement may end with a `--` comment.
-        text.extend([&"\n".repeat(padding), statement, "\n;"]);
+        text.extend(["\n".repeat(padding).as_str(), &**statement, "\n;"]);
         line += padding + statement.lines().count();
     }
     text.push_str("COMMIT;");

@@ -97,6 +97,37 @@ fn a_script_runs_in_one_session() {
 }
 
 #[test]
+fn pragma_db_timeout_works_in_any_position() {
+    let node = start_node_with_user_table();
+    assert_eq!(node.execute("PRAGMA db_timeout=600000"), "db_timeout\n600000\n");
+    // The server rejects the PRAGMA in a buffered transaction and in a load, so the shell must carry it out.
+    for statement in ["INSERT INTO User VALUES(3)", "PRAGMA writable_schema=ON"] {
+        let script = format!("BEGIN;\nPRAGMA db_timeout=600000;\n{statement};\nCOMMIT;\n.timeout\n");
+        let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
+        assert!(code == 0 && stdout.ends_with("600s\n"), "{stdout}{stderr}");
+    }
+    assert_eq!(query_user_ids(&node), "1 2 3");
+}
+
+#[test]
+fn pragma_db_timeout_limits_the_statements_that_are_sent_with_it() {
+    // Without a default timeout, only the PRAGMA can end the endless statement.
+    let node = Node::start_with(&["-db-write-timeout", "0s"]);
+    node.execute("CREATE TABLE t(n)");
+    let writes = "INSERT INTO t VALUES(1); \
+        INSERT INTO t WITH RECURSIVE c(n) AS (VALUES(1) UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c;";
+    for script in [
+        format!("BEGIN;\nPRAGMA db_timeout=100;\n{writes}\nPRAGMA db_timeout=0;\nCOMMIT;\n"),
+        format!("PRAGMA db_timeout=100; {writes}\n"),
+        format!("PRAGMA db_timeout=100;\n{writes}\n"),
+    ] {
+        let (code, _, stderr) = run_script(node.shell_command(&[]), &script);
+        assert!(code == 1 && stderr.contains("execute timeout"), "{script}{stderr}");
+        assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n0\n", "{script}");
+    }
+}
+
+#[test]
 fn a_script_stops_instead_of_silently_losing_a_temp_table() {
     let node = start_node_with_user_table();
     let rebuild = "CREATE TEMP TABLE copy AS SELECT id FROM User; SELECT 1;\nDELETE FROM User;\n\
