@@ -296,6 +296,19 @@ fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
 }
 
 #[test]
+fn a_dry_run_without_schema_changes_prints_no_empty_heading() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(n)");
+    let directory = Directory::new(&[("1.sql", "INSERT INTO t VALUES(1)")]);
+    let output = directory.spawn(node.port, &["--dry-run"]).wait_with_output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        text.contains("\n\nNo schema changes.\n\nRow counts:\nt: 0 -> 1\n"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
     // Allow only one open transaction, so that a second dry run fails while the first is running. The test uses that
     // failure to detect whether the first dry run is still running.
