@@ -410,14 +410,14 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         failure => failure,
     })?;
     let Some(error) = result.error else { return Ok(()) };
+    // A timeout applies to the whole request, so the position of its error does not identify a statement.
+    if error.code == "SQLITE_INTERRUPT" {
+        let hint = "raise the statement timeout with a command such as .timeout 1h";
+        return Err(ClientError::Request(format!("the transaction was rolled back; {hint}")));
+    }
     let statement = texts.get(error.position).copied().unwrap_or_default();
-    let hint = if error.code == "SQLITE_INTERRUPT" {
-        "; raise the statement timeout with a command such as .timeout 1h"
-    } else {
-        ""
-    };
     Err(ClientError::Request(format!(
-        "the transaction was rolled back because this statement failed: {}{hint}",
+        "the transaction was rolled back because this statement failed: {}",
         statement_excerpt(statement)
     )))
 }

@@ -123,6 +123,7 @@ fn pragma_db_timeout_limits_the_statements_that_are_sent_with_it() {
     ] {
         let (code, _, stderr) = run_script(node.shell_command(&[]), &script);
         assert!(code == 1 && stderr.contains("execute timeout"), "{script}{stderr}");
+        assert!(!stderr.contains("failed: BEGIN"), "{stderr}");
         assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n0\n", "{script}");
     }
 }
