@@ -202,8 +202,8 @@ pub fn send_and_print(
 /// Carries out each `PRAGMA db_timeout` in `texts` like the `.timeout` command. Returns the statements to send, and the
 /// timeout for their request, which is the longest timeout that is set for any of the other statements.
 ///
-/// The server accepts this PRAGMA only as a separate request, which would split an atomic batch. The PRAGMA is therefore
-/// replaced with a query that returns the same result, e.g. `SELECT 600000 AS db_timeout`.
+/// The server accepts this PRAGMA only as a separate request, which would split an atomic batch. The PRAGMA is
+/// therefore replaced with a query that returns the same result, e.g. `SELECT 600000 AS db_timeout`.
 pub fn apply_timeout_pragmas<'t>(session: &mut Session, texts: &[&'t str]) -> (Vec<Cow<'t, str>>, Duration) {
     let (mut statements, mut longest) = (Vec::new(), Duration::ZERO);
     for &text in texts {
