@@ -52,7 +52,9 @@ pub struct ResultSummary {
 /// Receives results in order while a response is parsed. An error from any method stops the parser.
 pub trait ResultSink {
     /// Starts a result set. `summary` contains the column names and types.
-    fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()>;
+    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Receives one row of the current result set.
     fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()>;

@@ -73,10 +73,6 @@ impl Renderer for ExportRenderer {
         }
         self.0.finish_line(out)
     }
-
-    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        self.0.end_table(out)
-    }
 }
 
 /// Encodes a value as JSON. A BLOB is encoded as an object such as `{"$blob":"00FF"}`, because `.import` would treat an

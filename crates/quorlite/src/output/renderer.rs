@@ -19,13 +19,17 @@ pub struct TerminalSize {
 /// Formats one result set.
 pub trait Renderer {
     /// Starts the output. `summary` contains the column names.
-    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()>;
+    fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Writes a row.
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()>;
 
     /// Finishes the output.
-    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()>;
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Writes CSV or TSV with a header line, quoting cells only where necessary.
@@ -81,10 +85,6 @@ impl Renderer for DelimitedRenderer {
             self.push_cell(&cell.to_text("NULL"));
         }
         self.finish_line(out)
-    }
-
-    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
-        Ok(())
     }
 }
 
@@ -170,10 +170,6 @@ impl Renderer for JsonLinesRenderer {
         }
         writeln!(out, "}}")
     }
-
-    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
-        Ok(())
-    }
 }
 
 /// Writes one `name = value` line per cell, with a blank line between rows.
@@ -210,10 +206,6 @@ impl Renderer for LineRenderer {
         }
         Ok(())
     }
-
-    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
-        Ok(())
-    }
 }
 
 /// Writes rows as INSERT statements or as bare SQL literals.
@@ -242,10 +234,6 @@ impl SqlLiteralRenderer {
 }
 
 impl Renderer for SqlLiteralRenderer {
-    fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
-        Ok(())
-    }
-
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         let literals = cells.iter().map(|cell| match cell {
             // Write text that contains a carriage return or a NUL character in hexadecimal. A string literal cannot
@@ -257,10 +245,6 @@ impl Renderer for SqlLiteralRenderer {
         });
         let cells: Vec<_> = literals.collect();
         writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
-    }
-
-    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
-        Ok(())
     }
 }
 

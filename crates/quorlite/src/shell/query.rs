@@ -45,10 +45,6 @@ struct RowCollector {
 }
 
 impl ResultSink for RowCollector {
-    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
-        Ok(())
-    }
-
     fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
         self.rows
             .push(cells.iter().map(|cell| cell.to_text("").into_owned()).collect());

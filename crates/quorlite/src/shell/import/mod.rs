@@ -262,10 +262,6 @@ struct FirstErrorSink {
 }
 
 impl ResultSink for FirstErrorSink {
-    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
-        Ok(())
-    }
-
     fn push_row(&mut self, _cells: &[CellValue<'_>]) -> io::Result<()> {
         Ok(())
     }
