@@ -77,7 +77,7 @@ pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<us
         error: None,
     };
     let mut json = serde_json::Deserializer::from_reader(BufReader::with_capacity(READ_BUFFER_BYTES, reader));
-    let result = ResponseVisitor(&mut state).deserialize(&mut json);
+    let result = Seed(ResponseVisitor(&mut state)).deserialize(&mut json);
     if let Some(error) = state.sink_error {
         return Err(error.into());
     }
@@ -111,15 +111,18 @@ impl ParserState<'_> {
     }
 }
 
-struct ResponseVisitor<'a, 's>(&'a mut ParserState<'s>);
+/// Parses the next JSON value with a visitor that has state.
+struct Seed<V>(V);
 
-impl<'de> DeserializeSeed<'de> for ResponseVisitor<'_, '_> {
-    type Value = ();
+impl<'de, V: Visitor<'de>> DeserializeSeed<'de> for Seed<V> {
+    type Value = V::Value;
 
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_map(self)
+    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<V::Value, D::Error> {
+        json.deserialize_any(self.0)
     }
 }
+
+struct ResponseVisitor<'a, 's>(&'a mut ParserState<'s>);
 
 impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
     type Value = ();
@@ -131,7 +134,7 @@ impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         while let Some(key) = map.next_key::<String>()? {
             match key.as_str() {
-                "results" => map.next_value_seed(ResultsVisitor(self.0))?,
+                "results" => map.next_value_seed(Seed(ResultsVisitor(self.0)))?,
                 "error" => self.0.error = map.next_value()?,
                 _ => {
                     map.next_value::<IgnoredAny>()?;
@@ -144,14 +147,6 @@ impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
 
 struct ResultsVisitor<'a, 's>(&'a mut ParserState<'s>);
 
-impl<'de> DeserializeSeed<'de> for ResultsVisitor<'_, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_seq(self)
-    }
-}
-
 impl<'de> Visitor<'de> for ResultsVisitor<'_, '_> {
     type Value = ();
 
@@ -160,7 +155,7 @@ impl<'de> Visitor<'de> for ResultsVisitor<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        while seq.next_element_seed(ResultVisitor(self.0))?.is_some() {
+        while seq.next_element_seed(Seed(ResultVisitor(self.0)))?.is_some() {
             self.0.result_count += 1;
         }
         Ok(())
@@ -168,14 +163,6 @@ impl<'de> Visitor<'de> for ResultsVisitor<'_, '_> {
 }
 
 struct ResultVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> DeserializeSeed<'de> for ResultVisitor<'_, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_map(self)
-    }
-}
 
 impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
     type Value = ();
@@ -195,7 +182,7 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
                 "values" => {
                     state.call_sink(|sink| sink.begin_table(&summary))?;
                     has_rows = true;
-                    map.next_value_seed(RowsVisitor(state))?;
+                    map.next_value_seed(Seed(RowsVisitor(state)))?;
                 }
                 "error" => summary.error = map.next_value()?,
                 "sqlite_code" => summary.sqlite_code = map.next_value()?,
@@ -217,14 +204,6 @@ impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
 }
 
 struct RowsVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> DeserializeSeed<'de> for RowsVisitor<'_, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_seq(self)
-    }
-}
 
 impl<'de> Visitor<'de> for RowsVisitor<'_, '_> {
     type Value = ();
