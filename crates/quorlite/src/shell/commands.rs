@@ -453,7 +453,6 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         RequestTimeout::Default,
         session.transaction.token(),
     )?;
-    let steps: Vec<PlanStep> = steps.iter().filter_map(|row| PlanStep::parse(row)).collect();
     let mut text = String::from("QUERY PLAN\n");
     append_plan_tree(&steps, "0", "", &mut text);
     session
@@ -462,35 +461,22 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         .map_err(ClientError::Output)
 }
 
-/// A row of `EXPLAIN QUERY PLAN`.
-struct PlanStep {
-    id: String,
-    parent: String,
-    detail: String,
-}
-
-impl PlanStep {
-    fn parse(row: &[String]) -> Option<PlanStep> {
-        let [id, parent, _, detail] = row else { return None };
-        Some(PlanStep {
-            id: id.clone(),
-            parent: parent.clone(),
-            detail: detail.clone(),
-        })
-    }
-}
-
-/// Appends the query plan steps that descend from the step with ID `parent` to `text`, formatted as a tree.
-fn append_plan_tree(steps: &[PlanStep], parent: &str, indent: &str, text: &mut String) {
-    let children: Vec<&PlanStep> = steps.iter().filter(|step| step.parent == parent).collect();
-    for (at, step) in children.iter().enumerate() {
+/// Appends the query plan steps that descend from the step with ID `parent` to `text`, formatted as a tree. Each step
+/// is a row of `EXPLAIN QUERY PLAN`.
+fn append_plan_tree(steps: &[Vec<String>], parent: &str, indent: &str, text: &mut String) {
+    let children = steps.iter().filter_map(|row| match row.as_slice() {
+        [id, step_parent, _, detail] if step_parent.as_str() == parent => Some((id, detail)),
+        _ => None,
+    });
+    let children: Vec<(&String, &String)> = children.collect();
+    for (at, (id, detail)) in children.iter().enumerate() {
         let (branch, below) = if at + 1 == children.len() {
             ("└─ ", "   ")
         } else {
             ("├─ ", "│  ")
         };
-        text.push_str(&format!("{indent}{branch}{}\n", step.detail));
-        append_plan_tree(steps, &step.id, &format!("{indent}{below}"), text);
+        text.push_str(&format!("{indent}{branch}{detail}\n"));
+        append_plan_tree(steps, id, &format!("{indent}{below}"), text);
     }
 }
 
