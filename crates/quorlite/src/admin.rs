@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::output::text::format_on_off;
 
 #[cfg(test)]
 mod tests;
@@ -276,10 +277,6 @@ pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<Exi
         report_foreign_key_violations(&client)?;
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn format_on_off(on: bool) -> &'static str {
-    if on { "on" } else { "off" }
 }
 
 /// Parses `NAME=on` or `NAME=off`.

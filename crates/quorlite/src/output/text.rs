@@ -16,6 +16,11 @@ pub fn colorize(text: &str, color: &str) -> String {
     format!("{color}{text}\x1b[0m")
 }
 
+/// Formats the value of a boolean setting.
+pub fn format_on_off(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
 /// Returns the display width of `text` in terminal columns.
 pub fn display_width(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.width() }

@@ -13,11 +13,12 @@ use serde_json::{Value, json};
 
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::output::text::format_on_off;
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::command_arguments::{parse_path, require_argument};
 use crate::shell::query::query_rows;
 use crate::shell::script::{self, LineReader};
-use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session};
+use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
 use crate::shell::statement::{self, StatementBatch};
 use crate::shell::{doctor, import, transaction, transfer};
 use crate::syntax;
@@ -683,35 +684,27 @@ fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), Client
 }
 
 fn configure_timer(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    configure_bool_setting(session, argument, |session| &mut session.settings.timer)
+    configure_bool_setting(&mut session.settings.timer, argument)
 }
 
 fn configure_changes(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    configure_bool_setting(session, argument, |session| &mut session.settings.changes)
+    configure_bool_setting(&mut session.settings.changes, argument)
 }
 
 fn configure_blobarray(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    configure_bool_setting(session, argument, |session| &mut session.settings.blobarray)
+    configure_bool_setting(&mut session.settings.blobarray, argument)
 }
 
 fn configure_forcewrites(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    configure_bool_setting(session, argument, |session| &mut session.settings.forcewrites)
+    configure_bool_setting(&mut session.settings.forcewrites, argument)
 }
 
-/// Prints the boolean setting that `setting` selects if `argument` is empty. Otherwise, changes the setting to `on` or
-/// `off`.
-fn configure_bool_setting(
-    session: &mut Session,
-    argument: &str,
-    setting: fn(&mut Session) -> &mut bool,
-) -> Result<(), ClientError> {
+/// Prints the boolean `setting` if `argument` is empty. Otherwise, changes the setting to `on` or `off`.
+fn configure_bool_setting(setting: &mut bool, argument: &str) -> Result<(), ClientError> {
     match argument {
-        "" => {
-            let value = format_on_off(*setting(session));
-            return session.print(value);
-        }
-        "on" => *setting(session) = true,
-        "off" => *setting(session) = false,
+        "" => return print_and_flush(&format!("{}\n", format_on_off(*setting))),
+        "on" => *setting = true,
+        "off" => *setting = false,
         other => {
             return Err(ClientError::Usage(format!(
                 "invalid option '{other}'. Use 'on' or 'off'"
@@ -719,8 +712,4 @@ fn configure_bool_setting(
         }
     }
     Ok(())
-}
-
-fn format_on_off(value: bool) -> &'static str {
-    if value { "on" } else { "off" }
 }
