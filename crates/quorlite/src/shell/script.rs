@@ -105,12 +105,8 @@ fn run_statements(
 }
 
 fn run_sql_and_report_error(session: &mut Session, text: &str) -> Result<(), ClientError> {
-    match transaction::run(session, text) {
-        Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-        Err(error) => session.report_statement_error(&error),
-        Ok(()) => {}
-    }
-    Ok(())
+    let outcome = transaction::run(session, text);
+    session.report_unless_fatal(outcome)
 }
 
 /// Reads lines from a file or from standard input.

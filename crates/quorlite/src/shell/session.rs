@@ -283,6 +283,17 @@ impl Session {
         }
     }
 
+    /// Reports the error in `outcome`, if any, with [`Self::report_statement_error`]. Ctrl-C and output errors are
+    /// returned instead, because they end the input.
+    pub fn report_unless_fatal(&mut self, outcome: Result<(), ClientError>) -> Result<(), ClientError> {
+        match outcome {
+            Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
+            Err(error) => self.report_statement_error(&error),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
     /// Prints `error` and increments the session's error count. If a script's transaction is in progress, also
     /// fails that transaction, so that it cannot commit. A broken output pipe is not reported as an error, but it
     /// ends a non-interactive session.

@@ -81,11 +81,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         if session.transaction.is_autocommit() {
             session.transaction.script_syntax = None;
         }
-        match outcome {
-            Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-            Err(error) => session.report_statement_error(&error),
-            Ok(()) => {}
-        }
+        session.report_unless_fatal(outcome)?;
     }
     Ok(())
 }
@@ -374,11 +370,7 @@ fn continue_interactively(
         session.location.clone_from(location);
         outcome = run_in_transaction(session, &StatementBatch::new(&[text]));
     }
-    match outcome {
-        Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-        Err(error) => session.report_statement_error(&error),
-        Ok(()) => {}
-    }
+    session.report_unless_fatal(outcome)?;
     session.location = end_location;
     run_statement(session, statement)
 }
