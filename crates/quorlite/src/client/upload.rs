@@ -78,32 +78,18 @@ impl Upload {
         counter.reset();
         let file = File::open(path).map_err(ClientError::file(path))?;
         let suffix = (!suffix.is_empty()).then(|| Ok(Bytes::from_static(suffix.as_bytes())));
-        let chunks = FileChunks { file, counter }.chain(suffix);
+        let chunks = std::iter::from_fn(move || read_chunk(&file, &counter).transpose()).chain(suffix);
         let frames = chunks.map(|chunk: io::Result<Bytes>| chunk.map(Frame::data));
         Ok(reqwest::Body::wrap(StreamBody::new(stream::iter(frames))))
     }
 }
 
-/// Reads a file in chunks.
-struct FileChunks {
-    file: File,
-    counter: Arc<ProgressCounter>,
-}
-
-impl Iterator for FileChunks {
-    type Item = io::Result<Bytes>;
-
-    fn next(&mut self) -> Option<io::Result<Bytes>> {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        match (&mut self.file).take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
-            Ok(0) => None,
-            Ok(count) => {
-                self.counter.add(count as u64);
-                Some(Ok(chunk.into()))
-            }
-            Err(error) => Some(Err(error)),
-        }
-    }
+/// Reads the next chunk of `file`, and adds its length to `counter`. Returns `None` at the end of the file.
+fn read_chunk(file: &File, counter: &ProgressCounter) -> io::Result<Option<Bytes>> {
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+    let count = file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
+    counter.add(count as u64);
+    Ok((count > 0).then(|| Bytes::from(chunk)))
 }
 
 /// Refresh interval of the [`ProgressBar`].
