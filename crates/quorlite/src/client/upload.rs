@@ -170,18 +170,15 @@ impl ProgressCounter {
 
 /// A progress bar on stderr, shown only if stderr is a terminal. Dropping it clears the line.
 pub struct ProgressBar {
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    /// The channel that stops the drawing thread, and that thread.
+    drawing: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl ProgressBar {
     /// Displays `counter` until the returned value is dropped.
     pub fn show(counter: &Arc<ProgressCounter>) -> ProgressBar {
         if !io::stderr().is_terminal() {
-            return ProgressBar {
-                stop: None,
-                thread: None,
-            };
+            return ProgressBar { drawing: None };
         }
         let counter = Arc::clone(counter);
         let (stop, stopped) = mpsc::channel();
@@ -193,17 +190,16 @@ impl ProgressBar {
             let _ = write!(io::stderr(), "\r\x1b[K");
         });
         ProgressBar {
-            stop: Some(stop),
-            thread: Some(thread),
+            drawing: Some((stop, thread)),
         }
     }
 }
 
 impl Drop for ProgressBar {
     fn drop(&mut self) {
-        // Dropping the sender stops the thread.
-        self.stop = None;
-        if let Some(thread) = self.thread.take() {
+        if let Some((stop, thread)) = self.drawing.take() {
+            // Dropping the sender stops the thread.
+            drop(stop);
             // Ignore a panic in the thread. The thread only prints, so there is nothing to clean up.
             let _ = thread.join();
         }
