@@ -190,11 +190,7 @@ impl TableRenderer {
         for (name, width) in self.names.iter().zip(widths) {
             let mut cell = String::new();
             push_padded(&mut cell, &truncate(name, *width), *width, false);
-            let cell = if self.screen.is_some() {
-                colorize(&cell, CYAN)
-            } else {
-                cell
-            };
+            let cell = colorize_on_screen(&cell, CYAN, self.screen);
             text.push_str(&format!(" {cell} {bar}"));
         }
         text.push('\n');
@@ -212,22 +208,18 @@ impl TableRenderer {
         };
         let dashes: Vec<String> = widths.iter().map(|width| dash.repeat(width + 2)).collect();
         let text = format!("{left}{}{right}", dashes.join(middle));
-        let text = if self.screen.is_some() {
-            colorize(&text, GRAY)
-        } else {
-            text
-        };
-        writeln!(out, "{text}")
+        writeln!(out, "{}", colorize_on_screen(&text, GRAY, self.screen))
     }
 }
 
 fn vertical_border(style: BorderStyle, screen: Option<TerminalSize>) -> String {
     let bar = if style == BorderStyle::Unicode { "│" } else { "|" };
-    if screen.is_some() {
-        colorize(bar, GRAY)
-    } else {
-        bar.to_owned()
-    }
+    colorize_on_screen(bar, GRAY, screen)
+}
+
+/// Adds `color` to `text` only if the output goes to a terminal.
+fn colorize_on_screen(text: &str, color: &str, screen: Option<TerminalSize>) -> String {
+    screen.map_or_else(|| text.to_owned(), |_| colorize(text, color))
 }
 
 fn format_row(style: BorderStyle, screen: Option<TerminalSize>, widths: &[usize], cells: &[FormattedCell]) -> String {
