@@ -405,9 +405,10 @@ const CELLS_PER_INSERT_MAX: usize = 2_000;
 const EXACT_INTEGER_IN_REAL_MAX: u64 = 1 << 53;
 
 /// The narrowest type that fits all cells of a column. The variants are ordered from narrowest to widest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ColumnType {
     /// The column contains no values other than NULL and missing-value markers such as `NA`.
+    #[default]
     Empty,
     Integer,
     Real,
@@ -416,7 +417,7 @@ enum ColumnType {
 }
 
 /// The inferred properties of a column in the file.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Column {
     name: String,
     kind: ColumnType,
@@ -431,16 +432,6 @@ struct Column {
 }
 
 impl Column {
-    fn new(name: &str) -> Column {
-        Column {
-            name: name.to_owned(),
-            kind: ColumnType::Empty,
-            accepts_numbers: false,
-            first_inexact_number: None,
-            first_long_integer: None,
-        }
-    }
-
     fn infer_type_from_cell(&mut self, cell: &Field<'_>) {
         let (kind, text, is_exact) = match cell {
             Field::Typed(CellValue::Null) => return,
@@ -564,7 +555,7 @@ impl ImportPlan {
         while let Some(cells) = rows.next_row(&mut names)? {
             count += 1;
             if columns.len() < cells.len() {
-                columns.resize(cells.len(), Column::new(""));
+                columns.resize(cells.len(), Column::default());
             }
             for (column, cell) in columns.iter_mut().zip(&cells) {
                 // Estimate the cell's size in the request. The extra three bytes are for a comma and two quotes.
@@ -578,7 +569,7 @@ impl ImportPlan {
                 }
             }
         }
-        columns.resize(names.len(), Column::new(""));
+        columns.resize(names.len(), Column::default());
         for (column, name) in columns.iter_mut().zip(names) {
             let found = declared
                 .iter()
