@@ -57,7 +57,7 @@ pub fn run_with_line_editor(session: &mut Session) -> Result<(), ClientError> {
     while !session.should_exit {
         let prompt = pending.prompt(&prompt_label(session));
         if let Some(completions) = editor.helper_mut() {
-            pending.text().clone_into(&mut completions.earlier_lines);
+            completions.earlier_lines.clone_from(&pending.text);
         }
         let draft = session.draft.take().unwrap_or_default();
         let text = match editor.readline_with_initial(&prompt, (&draft, "")) {
@@ -366,15 +366,11 @@ fn prompt_label(session: &Session) -> String {
 /// Collects the lines of a statement until its semicolon.
 #[derive(Debug, Default)]
 struct PendingInput {
+    /// The lines entered so far, including their newlines.
     text: String,
 }
 
 impl PendingInput {
-    /// Returns the lines entered so far, including their newlines.
-    fn text(&self) -> &str {
-        &self.text
-    }
-
     /// Returns the prompt for the next line, which is a continuation prompt while a statement is incomplete.
     fn prompt(&self, host: &str) -> String {
         let prompt = format!("{host}> ");

@@ -18,21 +18,9 @@ const SCHEMA_QUERY: &str = "SELECT m.name, c.name FROM sqlite_master m, pragma_t
 
 /// Tables and views with their columns.
 #[derive(Debug, Default)]
-pub struct SchemaNames(Vec<(String, Vec<String>)>);
+pub struct SchemaNames(pub Vec<(String, Vec<String>)>);
 
 impl SchemaNames {
-    /// Creates a schema from table names and their columns, for tests.
-    #[cfg(test)]
-    pub fn from_tables(tables: &[(&str, &[&str])]) -> SchemaNames {
-        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        SchemaNames(
-            tables
-                .iter()
-                .map(|(table, columns)| ((*table).to_owned(), owned(columns)))
-                .collect(),
-        )
-    }
-
     /// Returns the names of tables and views.
     pub fn tables(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|(table, _)| table.as_str())

@@ -3,7 +3,8 @@
 use super::super::*;
 
 fn sample_schema() -> SchemaNames {
-    SchemaNames::from_tables(&[("pet", &["id", "nick"]), ("owner", &["id", "full name"])])
+    let table = |name: &str, columns: [&str; 2]| (name.to_owned(), columns.map(str::to_owned).to_vec());
+    SchemaNames(vec![table("pet", ["id", "nick"]), table("owner", ["id", "full name"])])
 }
 
 /// Returns the completion candidates for `line`, in which `|` marks the cursor position.

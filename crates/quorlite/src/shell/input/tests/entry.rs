@@ -14,7 +14,7 @@ fn typed_statement_is_complete_only_after_a_semicolon() {
     assert_eq!(pending.add_line("quit;"), Err(INCOMPLETE_STATEMENT_MESSAGE));
     let whole = "DELETE FROM pet\n\n  \nWHERE nick = 'rex';";
     assert_eq!(pending.add_line("WHERE nick = 'rex';"), Ok(Some(whole.to_owned())));
-    assert_eq!(pending.text(), "");
+    assert_eq!(pending.text, "");
 }
 
 #[test]
