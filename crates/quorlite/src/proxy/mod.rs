@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{ClientSettings, NodePool};
+use client::NodePool;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::arguments::{ConnectionArguments, parse_duration};
@@ -54,22 +54,14 @@ pub struct ProxyArguments {
 ///
 /// Fails if an option or a certificate is invalid, or if the listen address cannot be bound.
 pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
-    serve(
-        &arguments.connection.resolve()?,
-        &arguments.listen,
-        arguments.retry_timeout,
-    )
-}
-
-/// Forwards requests from the address `listen` until the process receives SIGTERM or SIGINT.
-fn serve(settings: &ClientSettings, listen: &str, retry_timeout: Duration) -> anyhow::Result<ExitCode> {
+    let (settings, listen) = (arguments.connection.resolve()?, &arguments.listen);
     let nodes = Arc::new(NodePool::new(settings.clone(), CONNECT_TIMEOUT)?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = Listener::bind(listen)
             .await
             .map_err(|error| anyhow::anyhow!("could not listen on {listen}: {error}"))?;
-        let forwarder = Forwarder::new(Arc::clone(&nodes), retry_timeout, listener.is_loopback())?;
+        let forwarder = Forwarder::new(Arc::clone(&nodes), arguments.retry_timeout, listener.is_loopback())?;
         let mut terminated = signal(SignalKind::terminate())?;
         let stopped = async move {
             tokio::select! {
