@@ -30,7 +30,7 @@ use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Retry, RetryPolic
 use crate::arguments::{allow_boolean_value, parse_endpoints};
 use crate::bench::connection::{BenchConnection, BenchFailure};
 use crate::bench::options::BenchWorkload;
-use crate::bench::report::{Recorder, Report};
+use crate::bench::report::Report;
 use crate::bench::workload::WorkloadGenerator;
 use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
 
@@ -61,48 +61,13 @@ enum Error {
 pub fn main(mut options: BenchOptions) -> anyhow::Result<ExitCode> {
     options.validate()?;
     options.credentials = options.credential_arguments.resolve()?;
-    let mut out = io::stdout();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let outcome = runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))?;
-    let report = outcome.to_report(&options);
-    if options.json {
-        writeln!(out, "{}", report.to_json())?;
-    } else {
-        out.write_all(report.to_table().as_bytes())?;
-    }
-    Ok(if report.is_valid() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    })
-}
-
-/// The measurements of a finished run.
-struct RunOutcome {
-    recorder: Recorder,
-    started: SystemTime,
-    acknowledged: u64,
-    /// How long the nodes' write queues took to drain after the run. Set only for the `queued` workload, and only if
-    /// `--no-setup` was not given.
-    drain: Option<Duration>,
-    verified: Option<workload::RowVerification>,
-}
-
-impl RunOutcome {
-    fn to_report<'a>(&'a self, options: &'a BenchOptions) -> Report<'a> {
-        Report {
-            options,
-            recorder: &self.recorder,
-            started: self.started,
-            acknowledged: self.acknowledged,
-            drain: self.drain,
-            verified: self.verified,
-        }
-    }
+    runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))
 }
 
 /// Prepares the tables, runs the workload, and then drains the write queues and verifies the rows if required.
-async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
+/// Prints the report.
+async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
     let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
     let first_key = match options.setup {
         true => with_retry(options, async || workload::prepare_tables(&mut control, options).await)
@@ -137,12 +102,23 @@ async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
         .iter()
         .map(|(first, last)| last - first + 1)
         .sum();
-    Ok(RunOutcome {
-        recorder,
+    let report = Report {
+        options,
+        recorder: &recorder,
         started,
         acknowledged,
         drain,
         verified,
+    };
+    if options.json {
+        writeln!(io::stdout(), "{}", report.to_json())?;
+    } else {
+        io::stdout().write_all(report.to_table().as_bytes())?;
+    }
+    Ok(if report.is_valid() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }
 

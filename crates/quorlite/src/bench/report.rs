@@ -33,7 +33,8 @@ pub struct Report<'a> {
     pub started: SystemTime,
     /// Total number of rows whose insert was acknowledged, including rows inserted during the warmup.
     pub acknowledged: u64,
-    /// How long the write queue took to drain after the last queued write.
+    /// How long the write queue took to drain after the last queued write. Set only for the `queued` workload, and
+    /// only if `--no-setup` was not given.
     pub drain: Option<Duration>,
     /// The result of `--verify`.
     pub verified: Option<RowVerification>,
