@@ -106,23 +106,16 @@ impl Report<'_> {
     pub fn to_json(&self) -> Value {
         let (recorder, options) = (self.recorder, self.options);
         let elapsed = recorder.elapsed();
-        let mut latency: serde_json::Map<String, Value> = PERCENTILES
-            .iter()
-            .map(|(name, quantile)| {
-                (
-                    (*name).to_owned(),
-                    duration_to_json_micros(recorder.latencies.percentile(*quantile)),
-                )
-            })
-            .collect();
-        latency.insert("max".to_owned(), duration_to_json_micros(recorder.latencies.max()));
-        latency.insert("mean".to_owned(), duration_to_json_micros(recorder.latencies.mean()));
-        let failures = recorder.failures.iter().map(|(kind, failures_of_kind)| {
-            (
-                kind.clone(),
-                json!({"count": failures_of_kind.count, "first": failures_of_kind.first}),
-            )
-        });
+        let mut latency = json!({});
+        for &(name, quantile) in PERCENTILES {
+            latency[name] = duration_to_json_micros(recorder.latencies.percentile(quantile));
+        }
+        latency["max"] = duration_to_json_micros(recorder.latencies.max());
+        latency["mean"] = duration_to_json_micros(recorder.latencies.mean());
+        let mut failures = json!({});
+        for (kind, failures_of_kind) in &recorder.failures {
+            failures[kind.as_str()] = json!({"count": failures_of_kind.count, "first": failures_of_kind.first});
+        }
         let mut report = json!({
             "workload": options.kind.name(),
             "clients": options.clients,
@@ -138,45 +131,33 @@ impl Report<'_> {
             "latency_us": latency,
             "acknowledged": self.acknowledged,
             "unsent": recorder.unsent,
-            "failures": failures.collect::<serde_json::Map<_, _>>(),
+            "failures": failures,
         });
-        for (name, value) in self.optional_json_fields() {
-            report[name] = value;
-        }
+        self.add_optional_json_fields(&mut report);
         report
     }
 
-    fn optional_json_fields(&self) -> Vec<(&'static str, Value)> {
+    fn add_optional_json_fields(&self, report: &mut Value) {
         let recorder = self.recorder;
-        let mut parts = Vec::new();
         if let Some(drain) = self.drain {
             let applied = per_second(recorder.rows, recorder.elapsed() + drain);
-            parts.push((
-                "queue",
-                json!({"drain_ms": drain.as_secs_f64() * 1e3, "applied_per_s": applied}),
-            ));
+            report["queue"] = json!({"drain_ms": drain.as_secs_f64() * 1e3, "applied_per_s": applied});
         }
         if let Some(verified) = self.verified {
-            parts.push((
-                "verified",
-                json!({
-                    "acknowledged": verified.acknowledged,
-                    "found": verified.found,
-                    "unacknowledged_found": verified.unacknowledged_found,
-                }),
-            ));
+            report["verified"] = json!({
+                "acknowledged": verified.acknowledged,
+                "found": verified.found,
+                "unacknowledged_found": verified.unacknowledged_found,
+            });
         }
         if let (true, Some(gap)) = (self.options.failover_trace, recorder.gap) {
-            parts.push((
-                "gap",
-                json!({
-                    "ms": gap.length().as_secs_f64() * 1e3,
-                    "from_ms": gap.from.0.as_secs_f64() * 1e3,
-                    "from_node": self.options.addresses[gap.from.1],
-                    "until_ms": gap.until.0.as_secs_f64() * 1e3,
-                    "until_node": self.options.addresses[gap.until.1],
-                }),
-            ));
+            report["gap"] = json!({
+                "ms": gap.length().as_secs_f64() * 1e3,
+                "from_ms": gap.from.0.as_secs_f64() * 1e3,
+                "from_node": self.options.addresses[gap.from.1],
+                "until_ms": gap.until.0.as_secs_f64() * 1e3,
+                "until_node": self.options.addresses[gap.until.1],
+            });
         }
         if self.options.timeline {
             let windows = recorder.windows.iter().enumerate().map(|(index, window)| {
@@ -187,9 +168,8 @@ impl Report<'_> {
                     "max_us": window.latency_max.as_secs_f64() * 1e6,
                 })
             });
-            parts.push(("windows", windows.collect()));
+            report["windows"] = windows.collect();
         }
-        parts
     }
 
     fn format_title(&self) -> String {
