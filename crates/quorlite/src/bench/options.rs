@@ -76,14 +76,8 @@ impl ConsistencyLevel {
     }
 
     /// Returns the name of the level in the API.
-    pub fn name(self) -> &'static str {
-        match self {
-            ConsistencyLevel::None => "none",
-            ConsistencyLevel::Weak => "weak",
-            ConsistencyLevel::Linearizable => "linearizable",
-            ConsistencyLevel::Strong => "strong",
-            ConsistencyLevel::Auto => "auto",
-        }
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
     }
 }
 
