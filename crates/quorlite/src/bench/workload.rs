@@ -182,18 +182,7 @@ fn write_big_table_inserts(first: u64, rows: u64, body: &mut Vec<u8>) {
 
 /// Appends `integer` to `body` in decimal, without allocating a temporary string.
 fn write_decimal(integer: u64, body: &mut Vec<u8>) {
-    let mut digits = [0; 20];
-    let mut at = digits.len();
-    let mut left = integer;
-    loop {
-        at -= 1;
-        digits[at] = b'0' + (left % 10) as u8;
-        left /= 10;
-        if left == 0 {
-            break;
-        }
-    }
-    body.extend_from_slice(&digits[at..]);
+    let _ = write!(body, "{integer}");
 }
 
 /// Rows per request when filling a table.
