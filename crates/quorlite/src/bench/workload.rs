@@ -262,12 +262,8 @@ pub async fn verify_rows(
 
 /// Waits until all writes in the node's queue have been applied.
 pub async fn drain_queue(connection: &mut impl SendRequest) -> Result<(), BenchFailure> {
-    let request = BenchRequest {
-        path: "/db/execute?queue&wait&timeout=10m",
-        body: b"[]".to_vec(),
-    };
-    let response = connection.call(&request).await?;
-    validate_response(ExpectedResponse::Success, response.status, response.body)
+    let path = "/db/execute?queue&wait&timeout=10m";
+    send_and_validate(connection, path, b"[]".to_vec(), ExpectedResponse::Success).await
 }
 
 /// Opens the connection by sending a read that any node can serve locally.
@@ -315,25 +311,28 @@ async fn fill_table(
     let mut next = filled + 1;
     while next <= wanted {
         let rows = FILL_BATCH_ROWS.min(wanted + 1 - next);
-        let mut request = BenchRequest {
-            path: FILL_TABLE_PATH,
-            body: Vec::new(),
-        };
-        write(next, rows, &mut request.body);
-        let response = connection.call(&request).await?;
-        validate_response(ExpectedResponse::Written { rows }, response.status, response.body)?;
+        let mut body = Vec::new();
+        write(next, rows, &mut body);
+        send_and_validate(connection, FILL_TABLE_PATH, body, ExpectedResponse::Written { rows }).await?;
         next += rows;
     }
     Ok(())
 }
 
-async fn execute_sql(connection: &mut impl SendRequest, sql: &str) -> Result<(), BenchFailure> {
-    let request = BenchRequest {
-        path: "/db/execute",
-        body: format!("[\"{sql}\"]").into_bytes(),
-    };
+async fn send_and_validate(
+    connection: &mut impl SendRequest,
+    path: &'static str,
+    body: Vec<u8>,
+    expected: ExpectedResponse,
+) -> Result<(), BenchFailure> {
+    let request = BenchRequest { path, body };
     let response = connection.call(&request).await?;
-    validate_response(ExpectedResponse::Success, response.status, response.body)
+    validate_response(expected, response.status, response.body)
+}
+
+async fn execute_sql(connection: &mut impl SendRequest, sql: &str) -> Result<(), BenchFailure> {
+    let body = format!("[\"{sql}\"]").into_bytes();
+    send_and_validate(connection, "/db/execute", body, ExpectedResponse::Success).await
 }
 
 async fn query_count(connection: &mut impl SendRequest, sql: &str) -> Result<u64, BenchFailure> {
@@ -478,12 +477,7 @@ struct QueryResult<R> {
 /// Returns the server's error if it reported one, or [`BenchFailure::Incorrect`] if the response does not match
 /// `expected`.
 pub fn validate_response(expected: ExpectedResponse, status: u16, body: &[u8]) -> Result<(), BenchFailure> {
-    if status != 200 {
-        return Err(BenchFailure::Status {
-            status,
-            text: first_line(body),
-        });
-    }
+    check_status(status, body)?;
     match expected {
         ExpectedResponse::Written { rows } => validate_write(body, rows),
         ExpectedResponse::Queued => validate_queued_write(body),
@@ -493,18 +487,23 @@ pub fn validate_response(expected: ExpectedResponse, status: u16, body: &[u8]) -
     }
 }
 
-/// Parses a response in which every result is a single integer.
-///
-/// # Errors
-///
-/// Returns the server's error if it reported one, or [`BenchFailure::Incorrect`] if a result has a different shape.
-fn parse_counts(status: u16, body: &[u8]) -> Result<Vec<u64>, BenchFailure> {
+fn check_status(status: u16, body: &[u8]) -> Result<(), BenchFailure> {
     if status != 200 {
         return Err(BenchFailure::Status {
             status,
             text: first_line(body),
         });
     }
+    Ok(())
+}
+
+/// Parses a response in which every result is a single integer.
+///
+/// # Errors
+///
+/// Returns the server's error if it reported one, or [`BenchFailure::Incorrect`] if a result has a different shape.
+fn parse_counts(status: u16, body: &[u8]) -> Result<Vec<u64>, BenchFailure> {
+    check_status(status, body)?;
     let results = parse_results::<QueryResult<Vec<(u64,)>>>(body, |result| result.error.take())?;
     results
         .into_iter()
