@@ -21,6 +21,8 @@ fn assert_detected(mutation: &str, seeds: &str, fragments: &[&str]) {
     let text = stdout_text(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
     let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
+    // A seed can reach the wall-clock timeout on a busy machine without any checker having detected the mutation.
+    assert!(!failure.contains("the simulation did not finish within"), "{failure}");
     assert!(fragments.iter().any(|word| failure.contains(word)), "{failure}");
 }
 
