@@ -539,8 +539,8 @@ const FEED_RESET_FORMAT: StateFileFormat = StateFileFormat {
     version: 1,
 };
 
-/// A durable flag that is set while this node must still request a change feed reset from the leader, because a
-/// snapshot ended its quarantine. The flag is the existence of the `feed-reset` file in the data directory.
+/// A durable flag that is set while this node must still request a change feed reset from the leader, because its
+/// quarantine ended without one. The flag is the existence of the `feed-reset` file in the data directory.
 #[derive(Debug, Default)]
 pub(crate) struct PendingFeedReset {
     /// `None` in tests, which do not persist the state.

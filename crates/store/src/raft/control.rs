@@ -305,7 +305,7 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
         ControlRequestKind::ResetFeed(message) => {
-            propose_feed_reset(raft_node, message.index_min).await?;
+            propose_feed_reset(raft_node).await?;
             ControlResponseKind::ResetFeed(message)
         }
     })
@@ -316,12 +316,11 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
 /// Before it entered quarantine, this node may have sent incorrect rows to change feed consumers, which may have failed
 /// over to other nodes since. No node can identify those consumers, so all consumers must rebuild their copies.
 pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
-    let index_min = *raft_node.progress.applied.borrow();
     if leader.id == raft_node.id() {
-        return tokio::time::timeout(RESET_FEED_TIMEOUT, propose_feed_reset(raft_node, index_min)).await?;
+        return tokio::time::timeout(RESET_FEED_TIMEOUT, propose_feed_reset(raft_node)).await?;
     }
     let mut control = ControlClient::new(raft_node.dialer.clone(), leader.clone());
-    let request = ControlRequestKind::ResetFeed(ResetFeed { index_min });
+    let request = ControlRequestKind::ResetFeed(ResetFeed {});
     control.call(request, RESET_FEED_TIMEOUT).await.map(drop)
 }
 
@@ -329,18 +328,18 @@ pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> i
 ///
 /// # Errors
 ///
-/// Fails if capture appears to be disabled but this node has not applied entry `index_min`, because one of the
-/// unapplied entries may enable it. The requesting node then retries.
-pub(super) async fn propose_feed_reset(raft_node: &RaftNode, index_min: u64) -> io::Result<()> {
-    // Read the index first, so that the setting is at least as recent.
-    let applied = *raft_node.progress.applied.borrow();
-    if !raft_node.progress.apply_status.captures_changes.load(Ordering::Relaxed) {
-        if applied < index_min {
-            return Err(io::Error::other(format!(
-                "the leader has not applied entry {index_min} yet"
-            )));
+/// Fails if this node is not the leader, or if it cannot apply the committed entries in time.
+pub(super) async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
+    let captures_changes = &raft_node.progress.apply_status.captures_changes;
+    if !captures_changes.load(Ordering::Relaxed) {
+        // Read the setting linearizably, because a committed entry that this node has not applied may enable capture.
+        // The requesting node cannot supply the index to wait for, because it may have lost its database.
+        let index = raft_node.confirm_read_index().await.map_err(io::Error::other)?;
+        let applied = raft_node.wait_applied(index, RESET_FEED_TIMEOUT).await;
+        applied.map_err(io::Error::other)?;
+        if !captures_changes.load(Ordering::Relaxed) {
+            return Ok(());
         }
-        return Ok(());
     }
     let command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
         resets_change_feed: true,

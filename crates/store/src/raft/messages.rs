@@ -153,11 +153,7 @@ pub(crate) enum ControlRequestKind {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct ResetFeed {
-    /// The requesting node's applied index. The leader must reach it before concluding that change capture is disabled.
-    #[prost(uint64, tag = "1")]
-    pub index_min: u64,
-}
+pub(crate) struct ResetFeed {}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ReadIndexRequest {}

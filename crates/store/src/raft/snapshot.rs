@@ -616,12 +616,16 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
         _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
     };
     let (pending, position) = receive_database(raft_node, &mut duplex, header, leader.id).await?;
-    if raft_node.progress.health.quarantine.is_active() {
-        // Reset the change feed before ending the quarantine. The quarantine survives a crash, so a crash cannot cause
-        // the reset to be skipped.
-        control::request_feed_reset(raft_node, leader).await?;
-    } else {
+    let health = &raft_node.progress.health;
+    if !health.quarantine.is_active() {
         abandon_blocked_entry(raft_node, leader)?;
+    }
+    // Reset the change feed even after a blocked entry, because the resync erases any undetected divergence. Do so
+    // before ending the quarantine. The quarantine survives a crash, so a crash cannot cause the reset to be skipped.
+    if let Err(error) = control::request_feed_reset(raft_node, leader).await {
+        // Do not wait for the leader, which may itself be blocked on an entry and need this node to take over.
+        warn!(%error, "could not reset the change feed during the resync; will retry");
+        health.pending_feed_reset.record().map_err(io::Error::other)?;
     }
     // This runs on the state machine's task, so no other entries are applied concurrently.
     let installed = raft_node.raft().with_state_machine(move |state_machine| {

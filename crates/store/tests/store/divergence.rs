@@ -360,6 +360,29 @@ async fn resync_resets_the_change_feed_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn change_feed_is_reset_later_if_the_request_fails_during_a_resync() {
+    let cluster = Cluster::form_with(&["a", "b", "c"], |_| {}).await;
+    let leader = elect_leader(&cluster, false).await;
+    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    let created_at = execute_ok(&leader, &["CREATE TABLE t(id)"]).await.index;
+    cluster.assert_converged(created_at).await;
+
+    let leader_address = format!("{}:4002", leader.peer().name);
+    cluster.network.set_fault(&leader_address, Some(Fault::RejectsControl));
+    let node_c = node_named(&cluster, "c");
+    node_c.request_resync().expect("a peer to resync from");
+    wait_for_resync(&node_c).await;
+
+    cluster.network.set_fault(&leader_address, None);
+    let mut reader = leader.changes().read_after(created_at);
+    wait_for("a reset", || {
+        let item = reader.read_next(&WithoutValues);
+        matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn change_feed_is_reset_later_if_a_snapshot_ends_a_quarantine() {
     let mut cluster = Cluster::form_with(&["a", "b", "c"], |_| {}).await;
     let leader = elect_leader(&cluster, false).await;

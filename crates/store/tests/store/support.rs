@@ -40,6 +40,8 @@ pub enum Fault {
     Unresponsive,
     /// Connections for database transfers are rejected. Other connections succeed.
     RejectsTransfers,
+    /// Connections for control requests, such as a change feed reset, are rejected. Other connections succeed.
+    RejectsControl,
     /// Connecting takes this long.
     Slow(Duration),
 }
@@ -100,7 +102,10 @@ impl Transport for TestTransport {
                 Some(Fault::RejectsTransfers) if matches!(channel, Channel::Bulk) => {
                     return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
                 }
-                Some(Fault::RejectsTransfers) | None => {}
+                Some(Fault::RejectsControl) if matches!(channel, Channel::Control) => {
+                    return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
+                }
+                Some(Fault::RejectsTransfers | Fault::RejectsControl) | None => {}
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
             let remote = Duplex {

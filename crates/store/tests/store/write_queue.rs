@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use command::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use futures_util::FutureExt;
+use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::member::{NodeId, Peer};
 use store::node::write_queue::WriteOptions;
@@ -239,6 +240,20 @@ async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
     for node in &cluster.nodes {
         assert_eq!(read_table(node).await, ["1", "2"]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resync_after_a_blocked_entry_resets_the_change_feed() {
+    let (_cluster, leader) = form_cluster_with_low_memory_node_c(false).await;
+    let search = prepare_large_search(&leader).await;
+    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    let blocked_at = execute_ok(&leader, &[search]).await.index;
+    let mut reader = leader.changes().read_after(blocked_at);
+    wait_for("a reset", || {
+        let item = reader.read_next(&WithoutValues);
+        matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
