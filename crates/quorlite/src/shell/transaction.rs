@@ -22,7 +22,7 @@ use sql::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
-use crate::shell::statement::{RequestOutcome, StatementBatch, send_batch, send_load_request};
+use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch, send_load_request};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
 use crate::syntax;
 
@@ -81,11 +81,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         if session.transaction.is_autocommit() {
             session.transaction.script_syntax = None;
         }
-        match outcome {
-            Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-            Err(error) => session.report_statement_error(&error),
-            Ok(()) => {}
-        }
+        session.report_unless_fatal(outcome)?;
     }
     Ok(())
 }
@@ -374,11 +370,7 @@ fn continue_interactively(
         session.location.clone_from(location);
         outcome = run_in_transaction(session, &StatementBatch::new(&[text]));
     }
-    match outcome {
-        Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
-        Err(error) => session.report_statement_error(&error),
-        Ok(()) => {}
-    }
+    session.report_unless_fatal(outcome)?;
     session.location = end_location;
     run_statement(session, statement)
 }
@@ -410,29 +402,32 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         failure => failure,
     })?;
     let Some(error) = result.error else { return Ok(()) };
+    // A timeout applies to the whole request, so the position of its error does not identify a statement.
+    if error.code == "SQLITE_INTERRUPT" {
+        let hint = "raise the statement timeout with a command such as .timeout 1h";
+        return Err(ClientError::Request(format!("the transaction was rolled back; {hint}")));
+    }
     let statement = texts.get(error.position).copied().unwrap_or_default();
-    let hint = if error.code == "SQLITE_INTERRUPT" {
-        "; raise the statement timeout with a command such as .timeout 1h"
-    } else {
-        ""
-    };
     Err(ClientError::Request(format!(
-        "the transaction was rolled back because this statement failed: {}{hint}",
+        "the transaction was rolled back because this statement failed: {}",
         statement_excerpt(statement)
     )))
 }
 
 /// Sends a buffered transaction to `/db/load`.
 fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
+    // A load has no timeout, so `PRAGMA db_timeout` affects only later requests.
+    let (statements, _) = apply_timeout_pragmas(session, &texts);
     let (mut text, mut line) = ("BEGIN;".to_owned(), 1);
-    for (statement, location) in open.statements.iter().zip(&open.locations) {
+    for (statement, location) in statements.iter().zip(&open.locations) {
         // Pad with newlines so that each statement keeps its line number from the script, because the server's error
         // messages include line numbers.
         let padding = location
             .as_ref()
             .map_or(0, |location| location.line.saturating_sub(line));
         // Put the semicolon on a new line, because the statement may end with a `--` comment.
-        text.extend([&"\n".repeat(padding), statement, "\n;"]);
+        text.extend(["\n".repeat(padding).as_str(), &**statement, "\n;"]);
         line += padding + statement.lines().count();
     }
     text.push_str("COMMIT;");
