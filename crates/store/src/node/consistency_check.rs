@@ -330,8 +330,8 @@ impl HealthMonitor {
     }
 }
 
-/// Asks the leader to reset the change feed if this node's quarantine has ended without a reset. After a failure, the next
-/// consistency check tries again.
+/// Asks the leader to reset the change feed if this node's quarantine has ended without a reset. After a failure, the
+/// next consistency check tries again.
 async fn reset_feed_if_pending(raft_node: &RaftNode) {
     let health = &raft_node.progress.health;
     let count = health.pending_feed_reset.count();
