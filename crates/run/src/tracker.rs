@@ -542,7 +542,7 @@ impl Tracker {
     /// Stores the transactions of the databases at `paths`, whose journals are about to be deleted, truncated or
     /// zeroed.
     fn store_journaled_commits(&mut self, paths: &[String]) -> Result<(), TrackerError> {
-        let mut full_compare_paths = Vec::new();
+        let (mut non_empty_paths, mut needs_full_compare) = (Vec::new(), false);
         for path in paths {
             let location = self.dir.join(path);
             let Ok(file) = File::open(&location) else { continue };
@@ -551,13 +551,18 @@ impl Tracker {
             self.prepare_commit(path)?;
             let database = self.track_database(path)?;
             database.detect_external_changes(&location)?;
-            if content.page_size != 0 && (database.needs_full_compare || database.page_size != content.page_size) {
-                full_compare_paths.push(path.clone());
+            if content.page_size != 0 {
+                needs_full_compare |= database.needs_full_compare || database.page_size != content.page_size;
+                non_empty_paths.push(path.clone());
             }
         }
-        self.store_databases(&full_compare_paths)?;
+        if needs_full_compare {
+            // Compare all of the transaction's databases, even if only one of them needs it. If the others were stored
+            // in a second commit, a failover between the two commits would leave the transaction half applied.
+            return self.store_databases(&non_empty_paths);
+        }
         let mut transaction = self.owner.begin_commit();
-        for path in paths.iter().filter(|path| !full_compare_paths.contains(path)) {
+        for path in paths {
             let Some(database) = self.databases.get_mut(path) else {
                 continue;
             };

@@ -3,6 +3,7 @@
 //! Owners are replaced at random but keep running, and a former owner must not be able to change anything. After each
 //! takeover, the new owner must have every acknowledged commit.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
@@ -17,6 +18,9 @@ use serde_json::{Value, json};
 use super::{Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
 use crate::cluster::{ClusterClient, ClusterError};
 use crate::copy::LocalCopy;
+use crate::files::FileReconciler;
+use crate::manifest::{DataDir, Manifest, STATE_DIR};
+use crate::tracker::Tracker;
 
 /// A small page size, so that many changes hit the same page.
 const PAGE_BYTES: usize = 512;
@@ -320,4 +324,44 @@ fn commit_fails_when_the_cluster_has_lost_commits() {
     server.lock().unwrap().connection.execute_batch(restore).unwrap();
     let (_, stored) = commit_random_change(&owner, &mut rng);
     assert!(matches!(stored, Err(OwnerError::CommitsLost)), "{stored:?}");
+}
+
+/// A database's first commit is stored by comparing all of its pages, and later commits by recording page writes. A
+/// transaction that changes both kinds of database must still reach the cluster atomically.
+#[test]
+fn transaction_that_includes_a_new_database_is_stored_as_one_commit() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Arc::new(Mutex::new(FakeCluster {
+        connection: Connection::open_in_memory().unwrap(),
+        rng: Rng(1),
+        delayed: Vec::new(),
+        is_faulty: false,
+    }));
+    let nodes = make_node_pool(start_http_server(&server));
+    let app = register_application(&ClusterClient::new(&nodes).unwrap(), "a").unwrap();
+    let owner = become_owner(&nodes, app, &mut Rng(2), dir.path()).owner;
+    let owner = Arc::into_inner(owner).unwrap().into_inner().unwrap();
+    let root = dir.path().join("data");
+    std::fs::create_dir_all(root.join(STATE_DIR)).unwrap();
+    let data_dir = DataDir {
+        root: root.clone(),
+        excludes: Vec::new(),
+    };
+    let files = FileReconciler::new(data_dir, Manifest::new(), BTreeSet::new()).unwrap();
+    let mut tracker = Tracker::new(owner, files);
+    let execute = |name: &str, sql: &str| Connection::open(root.join(name)).unwrap().execute_batch(sql).unwrap();
+    execute("old.db", "CREATE TABLE t(a)");
+    tracker.reconcile_databases(vec!["old.db".to_owned()]).unwrap();
+
+    // SQLite commits a multi-database transaction by deleting the super-journal, which lists the databases' journals.
+    execute("old.db", "CREATE TABLE u(a)");
+    execute("new.db", "CREATE TABLE t(a)");
+    let journals = format!("{0}/old.db-journal\0{0}/new.db-journal\0", root.display());
+    std::fs::write(root.join("old.db-mj123456789"), journals).unwrap();
+    tracker.handle_unlink("old.db-mj123456789", Path::new("/")).unwrap();
+
+    // `more` is 1 if the next log row belongs to the same commit.
+    let sql = "SELECT path, more FROM quorlite_run_log JOIN quorlite_run_file ON id=file ORDER BY k";
+    let rows = tracker.owner.cluster.query(&[json!([sql])]).unwrap();
+    assert_eq!(json!(rows[0]), json!([["old.db", 0], ["new.db", 1], ["old.db", 0]]));
 }
