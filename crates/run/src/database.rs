@@ -144,13 +144,8 @@ impl DatabaseView {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return DatabaseView::without_wal(file),
             log => log?,
         };
-        let unmodified_wal = PendingWrite {
-            file: &log,
-            bytes: &[],
-            offset: 0,
-        };
         let wal = WalTracker::scan(&log)?;
-        DatabaseView::with_wal(file, &wal, &unmodified_wal, wal.committed_frames())
+        DatabaseView::with_wal(file, &wal, &PendingWrite::empty(&log), wal.committed_frames())
     }
 
     /// Creates a view of the database file alone. The page size is 0 if the file is empty or is not a database.

@@ -485,10 +485,7 @@ impl Tracker {
         let (Some(id), Some((_, _, wal))) = (database.id, &mut database.wal) else {
             return Ok(());
         };
-        let before = PendingWrite {
-            bytes: &[],
-            ..*pending_write
-        };
+        let before = PendingWrite::empty(pending_write.file);
         let reverted = wal.pages_in_frames(&before, wal.previous_commit_frames()..wal.committed_frames())?;
         wal.revert_last_commit();
         let file = File::open(self.dir.join(path))?;
@@ -523,11 +520,7 @@ impl Tracker {
             _ => return diff_and_commit_pages(owner, &mut [(path, database, content)]),
         };
         if wal.has_commits() {
-            let unmodified_wal = PendingWrite {
-                file: &file,
-                bytes: &[],
-                offset: 0,
-            };
+            let unmodified_wal = PendingWrite::empty(&file);
             let last = wal.pages_in_frames(&unmodified_wal, wal.previous_commit_frames()..wal.committed_frames())?;
             let mut transaction = owner.begin_commit();
             transaction.begin_file(id, Some(content.length()))?;

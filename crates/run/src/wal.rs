@@ -38,7 +38,16 @@ pub struct PendingWrite<'a> {
     pub offset: u64,
 }
 
-impl PendingWrite<'_> {
+impl<'a> PendingWrite<'a> {
+    /// Returns a write of no bytes, through which `file` is read as it is now.
+    pub fn empty(file: &'a File) -> Self {
+        Self {
+            file,
+            bytes: &[],
+            offset: 0,
+        }
+    }
+
     /// Fills `out` from offset `at`. Returns `false` if the file is too short.
     pub fn read(&self, out: &mut [u8], at: u64) -> io::Result<bool> {
         let (end, write_end) = (at + out.len() as u64, self.offset + self.bytes.len() as u64);
@@ -173,11 +182,7 @@ impl WalTracker {
     /// Like [`WalTracker::scan`], but includes only the commits that end at or before `offset`.
     pub fn scan_before(file: &File, offset: u64) -> io::Result<WalTracker> {
         let mut wal = WalTracker::default();
-        let all = PendingWrite {
-            file,
-            bytes: &[],
-            offset: 0,
-        };
+        let all = PendingWrite::empty(file);
         let mut header = [0; HEADER_BYTES as usize];
         if all.read(&mut header, 0)? {
             wal.reset(&header);
