@@ -211,12 +211,9 @@ impl LocalCopy {
             ]),
         ])?;
         for row in &rows[1] {
-            let id = integer_column(row, 0);
             let bytes = row.get(3).and_then(serde_json::Value::as_i64);
-            if !self.files.contains_key(&id) {
-                self.create_file(id, row)?;
-            }
-            if let Some(file) = self.files.get_mut(&id) {
+            self.add_file_if_missing(row)?;
+            if let Some(file) = self.files.get_mut(&integer_column(row, 0)) {
                 file.length = bytes.and_then(|bytes| u64::try_from(bytes).ok());
                 file.is_removed = bytes == Some(-1);
             }
@@ -225,9 +222,18 @@ impl LocalCopy {
         Ok(integer_column(app_row, 0))
     }
 
-    fn create_file(&mut self, id: i64, row: &JsonRow) -> io::Result<()> {
-        let path = row[1].as_str().unwrap_or_default().to_owned();
-        if !is_contained(Path::new(&path)) {
+    /// Adds the file that a `quorlite_run_file` row (ID, path, page size) describes, unless the copy has that file.
+    fn add_file_if_missing(&mut self, row: &JsonRow) -> io::Result<()> {
+        let (id, path) = (integer_column(row, 0), row[1].as_str().unwrap_or_default());
+        if self.files.contains_key(&id) {
+            return Ok(());
+        }
+        self.add_file(id, path, integer_column(row, 2) as u32)
+    }
+
+    /// Adds a file that exists in the cluster. The file is empty until its pages are written.
+    pub fn add_file(&mut self, id: i64, path: &str, page_size: u32) -> io::Result<()> {
+        if !is_contained(Path::new(path)) {
             return Err(io::Error::other(format!(
                 "database {path} is outside the data directory"
             )));
@@ -239,20 +245,14 @@ impl LocalCopy {
             .write(true)
             .open(self.dir.join(id.to_string()))?;
         let file = StoredFile {
-            path,
-            page_size: integer_column(row, 2) as u32,
+            path: path.to_owned(),
+            page_size,
             length: None,
             is_removed: false,
             content,
         };
         self.files.insert(id, file);
         Ok(())
-    }
-
-    /// Adds a file that the owner has just created in the cluster.
-    pub fn add_file(&mut self, id: i64, path: &str, page_size: u32) -> io::Result<()> {
-        let row = vec![json!(id), json!(path), json!(page_size)];
-        self.create_file(id, &row)
     }
 
     /// Fetches the pages of `file` that were compacted at a log key greater than `seen`. `seen` is the log key up to
@@ -367,9 +367,7 @@ impl LocalCopy {
             self.app
         ]);
         for row in &cluster.query_with_retry(&[query])?[0] {
-            if !self.files.contains_key(&integer_column(row, 0)) {
-                self.create_file(integer_column(row, 0), row)?;
-            }
+            self.add_file_if_missing(row)?;
         }
         Ok(())
     }
@@ -423,14 +421,7 @@ impl LocalCopy {
     pub fn remove_superseded_files(&mut self) {
         let live_files = self.latest_files();
         let superseded = |id: &i64, file: &StoredFile| live_files.get(&file.path).is_some_and(|newest| newest > id);
-        let old: Vec<i64> = self
-            .files
-            .iter()
-            .filter(|(id, file)| superseded(id, file))
-            .map(|(id, _)| *id)
-            .collect();
-        for id in old {
-            self.files.remove(&id);
+        for (id, _) in self.files.extract_if(.., |id, file| superseded(id, file)) {
             // A leftover file only wastes disk space until the next start.
             let _ = std::fs::remove_file(self.dir.join(id.to_string()));
         }
