@@ -26,22 +26,15 @@ const NATIVE_AUDIT_ARCH: u32 = 0xc000_00b7;
 /// (32), and every SQLite page size. Writes of other lengths are not intercepted.
 const INTERCEPTED_WRITE_LENGTHS: &[u32] = &[24, 4096, 28, 32, 512, 1024, 2048, 8192, 16384, 32768, 65536];
 
-/// The intercepted system calls that delete, rename or truncate a file.
-#[cfg(target_arch = "x86_64")]
-const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
-    libc::SYS_ftruncate,
-    libc::SYS_unlink,
-    libc::SYS_unlinkat,
-    libc::SYS_rename,
-    libc::SYS_renameat,
-    libc::SYS_renameat2,
-];
 /// The intercepted system calls that delete, rename or truncate a file. ARM64 has only the `*at` variants of `unlink`
 /// and `rename`.
-#[cfg(target_arch = "aarch64")]
 const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_ftruncate,
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_unlink,
     libc::SYS_unlinkat,
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_rename,
     libc::SYS_renameat,
     libc::SYS_renameat2,
 ];
