@@ -95,12 +95,10 @@ impl Guard {
         let mut errno = [0; 4];
         (&socket).read_exact(&mut errno)?;
         match i32::from_le_bytes(errno) {
-            0 => Ok((
-                Guard {
-                    socket: socket.try_clone()?,
-                },
-                SeccompListener::new(receive_descriptor(&socket)?),
-            )),
+            0 => {
+                let listener = SeccompListener::new(receive_descriptor(&socket)?);
+                Ok((Guard { socket }, listener))
+            }
             errno => Err(io::Error::from_raw_os_error(errno)),
         }
     }
@@ -120,13 +118,6 @@ impl Guard {
         let mut status = [0; 4];
         (&self.socket).read_exact(&mut status)?;
         Ok(ExitStatus::from_raw(i32::from_le_bytes(status)))
-    }
-
-    /// Returns a second handle to the same guard.
-    pub fn try_clone(&self) -> io::Result<Guard> {
-        Ok(Guard {
-            socket: self.socket.try_clone()?,
-        })
     }
 }
 

@@ -68,7 +68,7 @@ pub enum Error {
     /// A system call failed.
     #[error("could not {action}: {source}")]
     System {
-        /// The operation that failed, as a verb phrase such as "wait for the application".
+        /// The operation that failed, as a verb phrase such as "restart as a standby".
         action: &'static str,
         /// The operating system error.
         source: io::Error,

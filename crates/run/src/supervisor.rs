@@ -395,8 +395,8 @@ impl Supervisor<'_> {
             std::thread::spawn(move || handler.serve());
         }
         self.start_background_threads(&replicator, events)?;
-        let waiting = started.try_clone().map_err(Error::system("wait for the application"))?;
-        let ended = events.clone();
+        let started = Arc::new(started);
+        let (waiting, ended) = (Arc::clone(&started), events.clone());
         std::thread::spawn(move || ended.send(SupervisorEvent::Exited(waiting.wait())));
         self.is_running.store(true, Ordering::SeqCst);
         started.send(GuardCommand::Start);
@@ -643,7 +643,7 @@ struct Heartbeat {
     cluster: ClusterClient,
     app: i64,
     epoch: i64,
-    guard: Arc<OnceLock<Guard>>,
+    guard: Arc<OnceLock<Arc<Guard>>>,
     events: Sender<SupervisorEvent>,
 }
 
