@@ -172,9 +172,7 @@ pub fn decode_delta(content: &[u8], page_size: usize) -> io::Result<(Option<u64>
 }
 
 fn take_bytes<'a>(rest: &mut &'a [u8], count: usize) -> io::Result<&'a [u8]> {
-    let (taken, left) = rest.split_at_checked(count).ok_or_else(corrupt_delta_error)?;
-    *rest = left;
-    Ok(taken)
+    rest.split_off(..count).ok_or_else(corrupt_delta_error)
 }
 
 fn take_u16(rest: &mut &[u8]) -> io::Result<u16> {

@@ -78,12 +78,9 @@ async fn bind_with_retry(port: u16) -> TcpListener {
     let mut is_logged = false;
     loop {
         // Try IPv6 first, because by default an IPv6 socket also accepts IPv4 connections.
-        let all = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
-        let bound = match TcpListener::bind(all).await {
-            Ok(listener) => Ok(listener),
-            Err(_) => TcpListener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).await,
-        };
-        match bound {
+        let ipv6 = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
+        let addresses = [ipv6, SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))];
+        match TcpListener::bind(addresses.as_slice()).await {
             Ok(listener) => return listener,
             Err(error) if !is_logged => {
                 log_message(&format!(
