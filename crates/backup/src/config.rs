@@ -84,7 +84,7 @@ pub struct AutoRestore {
     /// Whether to restore the latest state of the log archive instead of a backup.
     pub(crate) is_archive: bool,
     /// The cluster to restore, if several clusters archived to this location concurrently.
-    pub(crate) cluster: Option<u64>,
+    pub(crate) selector: ClusterSelector,
     pub(crate) source: Arc<Destination>,
 }
 
@@ -150,9 +150,9 @@ impl AutoRestore {
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
         let kind = parse_storage_type(fields)?;
         let is_archive = fields.flag("continuous")?;
-        let cluster = match fields.string("cluster")? {
-            text if text.is_empty() => None,
-            text => Some(
+        let selector = match fields.string("cluster")? {
+            text if text.is_empty() => ClusterSelector::Any,
+            text => ClusterSelector::Only(
                 archive::parse_cluster_id(&text).ok_or("`cluster` must be a cluster ID of 16 hexadecimal digits")?,
             ),
         };
@@ -166,14 +166,9 @@ impl AutoRestore {
             timeout: fields.duration("timeout")?.unwrap_or(DEFAULT_DOWNLOAD_TIMEOUT),
             continue_on_failure: fields.flag("continue_on_failure")?,
             is_archive,
-            cluster,
+            selector,
             source: Arc::new(parse_destination(&kind, fields, DEFAULT_REQUEST_TIMEOUT)?),
         })
-    }
-
-    /// Returns which cluster's log archive to restore.
-    pub(crate) fn selector(&self) -> ClusterSelector {
-        self.cluster.map_or(ClusterSelector::Any, ClusterSelector::Only)
     }
 }
 
@@ -202,11 +197,8 @@ fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> Co
 pub async fn check(path: &Path) -> Result<String, Error> {
     match AnyConfig::read(path)? {
         AnyConfig::Restore(config) if config.is_archive => {
-            let selector = config.selector();
-            Recovery::from_destination(config.source, selector)
-                .await?
-                .fetch_summary()
-                .await
+            let recovery = Recovery::from_destination(config.source, config.selector).await?;
+            recovery.fetch_summary().await
         }
         AnyConfig::Restore(config) => {
             let mut chunks = config.source.get(config.source.name()).await?;

@@ -72,9 +72,7 @@ const READ_BACKUP_CONTEXT: &str = "read the downloaded backup";
 
 /// A pending restore of a new cluster's initial database.
 #[derive(Debug)]
-pub struct Restore {
-    initial: InitialDatabase,
-}
+pub struct Restore(InitialDatabase);
 
 #[derive(Debug)]
 enum InitialDatabase {
@@ -122,9 +120,7 @@ impl Restore {
         let error = match download_database(config, dir, node, service).await {
             Ok(mut file) => {
                 check_sqlite_header(&mut file, &source)?;
-                return Ok(Some(Self {
-                    initial: InitialDatabase::Backup(file),
-                }));
+                return Ok(Some(Self(InitialDatabase::Backup(file))));
             }
             Err(error) => error,
         };
@@ -134,15 +130,13 @@ impl Restore {
             return Err(error);
         }
         warn!(%error, "restore failed; starting with an empty database because continue_on_failure is set");
-        let initial = InitialDatabase::Empty;
-        Ok((!error.is_not_found()).then_some(Self { initial }))
+        Ok((!error.is_not_found()).then_some(Self(InitialDatabase::Empty)))
     }
 
     /// Defers the download, for a new node that is joining a running cluster. The node downloads the backup into `dir`
     /// only if it becomes the leader before the database has been written to.
     pub fn deferred(config: &AutoRestore, dir: &Path) -> Self {
-        let initial = InitialDatabase::Deferred(Box::new(config.clone()), dir.to_owned());
-        Self { initial }
+        Self(InitialDatabase::Deferred(Box::new(config.clone()), dir.to_owned()))
     }
 
     /// Loads the backup if this node becomes the leader before anything has been written, and then enables writes.
@@ -153,7 +147,7 @@ impl Restore {
     /// restart downloads the backup again.
     pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
         let copies = &service.counters().copies;
-        let is_backup = !matches!(self.initial, InitialDatabase::Empty);
+        let is_backup = !matches!(self.0, InitialDatabase::Empty);
         let (mut was_follower, mut delay, mut last_logged) = (false, POLL_INTERVAL, String::new());
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
@@ -215,7 +209,7 @@ impl Restore {
             info!("skipping restore because the cluster already has data");
             return Ok(());
         }
-        let file = match &self.initial {
+        let file = match &self.0 {
             InitialDatabase::Backup(file) => file.try_clone().map_err(read_error)?,
             InitialDatabase::Deferred(config, dir) => {
                 let fetched = download_database(config, dir, node, service).await;
@@ -331,7 +325,7 @@ pub(crate) async fn consume_download<T: Send + 'static>(
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
 async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
     let what = format!("build a database in {}", dir.display());
-    let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector()).await?;
+    let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector).await?;
     // The scratch directory and its contents are deleted when `scratch` is dropped.
     let scratch = tempfile::Builder::new()
         .prefix(SCRATCH_PREFIX)
