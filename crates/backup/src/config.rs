@@ -71,7 +71,7 @@ pub struct AutoBackup {
     pub(crate) retention: Retention,
     /// The interval between uploads of newly committed entries to the log archive, or `None` if log archiving is
     /// disabled.
-    pub(crate) archive_delay: Option<Duration>,
+    pub archive_delay: Option<Duration>,
     pub(crate) destination: Arc<Destination>,
 }
 
@@ -128,11 +128,6 @@ impl AutoBackup {
             archive_delay,
             destination: Arc::new(destination),
         })
-    }
-
-    /// Returns whether log archiving is enabled.
-    pub fn is_archiving_enabled(&self) -> bool {
-        self.archive_delay.is_some()
     }
 
     /// Returns how many bytes of Raft log a node must retain for the log archive, or 0 if archiving is disabled.

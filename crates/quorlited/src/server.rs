@@ -691,6 +691,7 @@ struct BackupConfigs {
 }
 
 /// The backup and log archiving tasks, if they are enabled.
+#[derive(Default)]
 struct RunningBackups {
     uploader: Option<BackgroundTask>,
     archiver: Option<BackgroundTask>,
@@ -748,23 +749,13 @@ impl BackupConfigs {
     /// Starts the backup and log archiving tasks.
     fn start(self, node: &Node, service: &Service) -> RunningBackups {
         let Some(config) = self.backup else {
-            return RunningBackups {
-                uploader: None,
-                archiver: None,
-            };
+            return RunningBackups::default();
         };
-        if let Some(past_state_builder) = PastStateBuilder::new(&config, node.clone()) {
-            service.set_log_archive(Box::new(past_state_builder));
-        }
-        let archiver = config.is_archiving_enabled().then(|| {
+        let archiver = config.archive_delay.map(|delay| {
+            service.set_log_archive(Box::new(PastStateBuilder::new(&config, node.clone())));
             let (config, node, service) = (config.clone(), node.clone(), service.clone());
             BackgroundTask::start("archive", move |stop| {
-                let archiver = Archiver::new(&config, node.clone(), service.clone());
-                async move {
-                    if let Some(archiver) = archiver {
-                        archiver.run(stop).await;
-                    }
-                }
+                Archiver::new(&config, delay, node.clone(), service.clone()).run(stop)
             })
         });
         let service = service.clone();

@@ -126,11 +126,11 @@ struct BaseBackupUpload {
 }
 
 impl Archiver {
-    /// Creates an archiver, or returns `None` if archiving is disabled.
-    pub fn new(config: &AutoBackup, node: Node, service: Service) -> Option<Self> {
-        Some(Self {
+    /// Creates an archiver that uploads new log entries at intervals of `delay`.
+    pub fn new(config: &AutoBackup, delay: Duration, node: Node, service: Service) -> Self {
+        Self {
             archive: Archive::new(config.destination.clone()),
-            delay: config.archive_delay?,
+            delay,
             retention: config.retention,
             node,
             service,
@@ -141,7 +141,7 @@ impl Archiver {
             blocked_since: None,
             heartbeat_due: Instant::now(),
             concurrent_clusters: None,
-        })
+        }
     }
 
     /// Runs until the sender of `stop` is dropped, and then archives the remaining entries.

@@ -407,14 +407,13 @@ pub struct PastStateBuilder {
 }
 
 impl PastStateBuilder {
-    /// Creates a builder, or returns `None` if log archiving is disabled.
-    pub fn new(config: &AutoBackup, node: Node) -> Option<Self> {
-        config.archive_delay?;
-        Some(Self {
+    /// Creates a builder that reads the log archive at the destination of `config`.
+    pub fn new(config: &AutoBackup, node: Node) -> Self {
+        Self {
             destination: Arc::clone(&config.destination),
             node,
             build_lock: Semaphore::new(1),
-        })
+        }
     }
 
     fn database_bytes(&self) -> u64 {

@@ -61,7 +61,8 @@ impl Fixture {
 
     fn create_archiver(&self) -> Archiver {
         let config = AutoBackup::read(self.config.path()).unwrap();
-        let archiver = Archiver::new(&config, self.node.node.clone(), self.node.service.clone()).unwrap();
+        let delay = config.archive_delay.unwrap();
+        let archiver = Archiver::new(&config, delay, self.node.node.clone(), self.node.service.clone());
         // The uploader is created only for its side effect: it initializes the shared backup status, which the archiver
         // also updates.
         drop(Uploader::new(config, self.node.service.clone()));
