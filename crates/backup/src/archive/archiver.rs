@@ -637,11 +637,11 @@ async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Rete
         // expired base backups and deletes the remaining segments.
         let segments = remove_segments(archive, other, first.map_or(u64::MAX, |first| first.index)).await?;
         for base in expired {
-            archive.remove_base_backup(base).await?;
+            archive.remove(&archive.base_backup_path(base)).await?;
         }
         if is_obsolete {
             for span in own_spans {
-                archive.remove_cluster_span(span).await?;
+                archive.remove(&archive.span_path(span)).await?;
             }
         }
         let cluster = format!("{other:016x}");
@@ -666,7 +666,7 @@ async fn remove_segments(archive: &Archive, cluster: u64, last: u64) -> Result<u
             return Ok(removed);
         }
         removed += segments.len();
-        let remove = |object| async move { archive.remove_segment(cluster, &object).await };
+        let remove = |object| async move { archive.remove(&archive.segment_path(cluster, &object)).await };
         let mut removals = stream::iter(segments)
             .map(remove)
             .buffer_unordered(CONCURRENT_DELETES_MAX);

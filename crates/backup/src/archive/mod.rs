@@ -193,20 +193,8 @@ impl Archive {
         self.destination.put(&self.span_path(span), upload).await.map(drop)
     }
 
-    async fn remove_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
-        self.remove(&self.span_path(span)).await
-    }
-
     fn span_path(&self, span: &ClusterSpan) -> String {
         format!("{}/{CLUSTERS_DIR}/{}", self.dir, span.name())
-    }
-
-    async fn remove_base_backup(&self, base: &BaseBackup) -> Result<(), Error> {
-        self.remove(&self.base_backup_path(base)).await
-    }
-
-    async fn remove_segment(&self, cluster: u64, object: &LogSegment) -> Result<(), Error> {
-        self.remove(&self.segment_path(cluster, object)).await
     }
 
     /// Deletes an object. A missing object is not an error, because another leader may have deleted it.
@@ -427,7 +415,7 @@ async fn record_heartbeat(archive: &Archive, cluster: u64, now_us: i64) -> Resul
     };
     archive.put_cluster_span(&span).await?;
     for old in own.iter().filter(|old| **old != span) {
-        archive.remove_cluster_span(old).await?;
+        archive.remove(&archive.span_path(old)).await?;
     }
     let mut running = others;
     running.retain(|other| other.overlaps(&span) && other.until_us > now_us - HEARTBEAT_TIMEOUT_US);
