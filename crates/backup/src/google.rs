@@ -111,9 +111,7 @@ impl GoogleBucket {
                 percent_encode(prefix),
                 percent_encode(&page_token)
             );
-            let response = self
-                .send_with_retries(Method::GET, &self.object_collection_url(&query), |request| request)
-                .await?;
+            let response = self.send(Method::GET, &self.object_collection_url(&query)).await?;
             let listed = parse_json(response).await?;
             let items = listed["items"].as_array().into_iter().flatten();
             names.extend(items.filter_map(parse_listed_object));
@@ -125,9 +123,7 @@ impl GoogleBucket {
     }
 
     pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
-        let response = self
-            .send_with_retries(Method::GET, &self.object_url(path, ""), |request| request)
-            .await?;
+        let response = self.send(Method::GET, &self.object_url(path, "")).await?;
         let metadata = &parse_json(response).await?["metadata"];
         let index = metadata[INDEX_METADATA_KEY]
             .as_str()
@@ -146,9 +142,7 @@ impl GoogleBucket {
         if let (Err(_), Some(url)) = (&result, session) {
             // Cancel the upload session. Errors are ignored, because an abandoned session costs nothing and expires
             // after a week.
-            self.send_with_retries(Method::DELETE, &url, |request| request)
-                .await
-                .ok();
+            self.send(Method::DELETE, &url).await.ok();
         }
         result
     }
@@ -197,16 +191,13 @@ impl GoogleBucket {
     }
 
     pub async fn remove(&self, path: &str) -> Result<(), StorageError> {
-        let removed = self
-            .send_with_retries(Method::DELETE, &self.object_url(path, ""), |request| request)
-            .await;
-        removed.map(drop)
+        self.send(Method::DELETE, &self.object_url(path, "")).await.map(drop)
     }
 
     /// Downloads an object. An interrupted download resumes at its last offset, unless the object has been replaced.
     pub async fn get(&self, path: &str) -> Result<Download, StorageError> {
         let url = self.object_url(path, "?alt=media");
-        let response = self.send_with_retries(Method::GET, &url, |request| request).await?;
+        let response = self.send(Method::GET, &url).await?;
         let generation = response.headers().get("x-goog-generation");
         let generation = generation.and_then(|generation| generation.to_str().ok());
         let download = ResumableDownload {
@@ -266,6 +257,11 @@ impl GoogleBucket {
             )),
             false => Ok(()),
         }
+    }
+
+    /// Like [`Self::send_with_retries`], for a request without a body or additional headers.
+    async fn send(&self, method: Method, url: &str) -> Result<Response, StorageError> {
+        self.send_with_retries(method, url, |request| request).await
     }
 
     /// Sends a request, and retries transient failures with exponential backoff.
