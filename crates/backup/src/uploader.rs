@@ -436,7 +436,7 @@ const TIMESTAMP_FORMAT: &str = "%Y%m%d%H%M%S";
 /// Length of a timestamp in [`TIMESTAMP_FORMAT`].
 const TIMESTAMP_LENGTH: usize = 14;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const MICROSECONDS_PER_DAY: i64 = 24 * 3600 * 1_000_000;
 
 /// The clock that determines the age of a backup.
 ///
@@ -477,9 +477,7 @@ fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
 }
 
 pub(crate) fn days_to_us(days: u64) -> i64 {
-    i64::try_from(DAY.as_micros()).map_or(i64::MAX, |day_us| {
-        day_us.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX))
-    })
+    MICROSECONDS_PER_DAY.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX))
 }
 
 impl ClockSource {
@@ -487,13 +485,10 @@ impl ClockSource {
     /// the time goes backward between two objects, no time is counted for that interval. With [`Self::Machine`], the
     /// same applies to an interval longer than `retention_us`.
     pub fn ages_us(self, times_us: &[i64], retention_us: i64) -> Vec<i64> {
-        ages_us(
-            times_us,
-            match self {
-                Self::Bucket => i64::MAX,
-                Self::Machine => retention_us,
-            },
-        )
+        match self {
+            Self::Bucket => ages_us(times_us, i64::MAX),
+            Self::Machine => ages_us(times_us, retention_us),
+        }
     }
 }
 
