@@ -151,7 +151,6 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         random,
         is_voter: config.store.voter,
     };
-    let pending_join = PendingJoin { formation, join_method };
     let server = PeerServer::new(node.clone(), service.clone(), bootstrap, client);
     let serving = serve_inter_node(listeners.inter_node, node.clone(), server);
     let inter_node = spawn_listener("inter-node listener", serving);
@@ -168,7 +167,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         http_shutdown,
     };
     let reason = tokio::select! {
-        reason = running.serve(pending_join, &config, &mut signals) => reason,
+        reason = running.serve(join_method, formation, &config, &mut signals) => reason,
         error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
         task = wait_for_fatal_panic() => StopReason::Failed(anyhow!("the {task} panicked; this is a bug (see the panic message above)")),
     };
@@ -268,10 +267,16 @@ enum StopReason {
 impl RunningServer {
     /// Joins, bootstraps or resumes a cluster, and then serves requests until a shutdown signal arrives or a fatal
     /// error occurs.
-    async fn serve(&self, pending_join: PendingJoin, config: &Config, signals: &mut ShutdownSignals) -> StopReason {
+    async fn serve(
+        &self,
+        join: JoinMethod,
+        formation: Formation,
+        config: &Config,
+        signals: &mut ShutdownSignals,
+    ) -> StopReason {
         let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
         tokio::select! {
-            joined = pending_join.run() => if let Err(error) = joined {
+            joined = join.run(formation) => if let Err(error) = joined {
                 return StopReason::Failed(error_with_causes(error));
             },
             // A node that already knows a leader is a cluster member, so it shuts down gracefully instead of failing.
@@ -598,13 +603,6 @@ struct JoinMethod {
     registry: Option<Arc<dyn Registry>>,
 }
 
-/// Everything that is needed to join, bootstrap or resume a cluster. Call [`Self::run`] only after the inter-node port
-/// has started to accept connections.
-struct PendingJoin {
-    formation: Formation,
-    join_method: JoinMethod,
-}
-
 impl JoinMethod {
     /// Selects the join method from the flags, and reads the discovery configuration if there is one.
     fn from_config(config: &Config, service: &Service) -> Result<Self> {
@@ -649,30 +647,27 @@ impl JoinMethod {
             false => self.plan.find_cluster(node, client).await,
         }
     }
-}
 
-impl PendingJoin {
-    /// Joins, bootstraps or resumes the cluster. Afterward, starts a background task if the join method needs one:
+    /// Joins, bootstraps or resumes the cluster. Must run only after the inter-node port has started to accept
+    /// connections. Afterward, starts a background task if the join method needs one:
     ///
     /// * With `-bootstrap-expect` or DNS discovery, the task warns if a `-join` address or a discovered address belongs
     ///   to a different cluster.
     /// * With Consul or etcd discovery, the task publishes this node's address while this node is the leader.
-    async fn run(self) -> Result<(), cluster::Error> {
-        let Formation {
-            node, client, service, ..
-        } = &self.formation;
-        let (node, client, service) = (node.clone(), client.clone(), service.clone());
-        let targets = match &self.join_method.plan {
+    async fn run(self, formation: Formation) -> Result<(), cluster::Error> {
+        let (node, client) = (formation.node.clone(), formation.client.clone());
+        let service = formation.service.clone();
+        let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
             FormationPlan::Resume | FormationPlan::Join(_) | FormationPlan::DiscoverLeader(_) => None,
         };
-        self.formation.run(self.join_method.plan).await?;
+        formation.run(self.plan).await?;
         if let Some(targets) = targets {
             let watch = move || {
                 search::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
             };
             tokio::spawn(restart_on_panic("discovery check", watch));
-        } else if let Some(registry) = self.join_method.registry {
+        } else if let Some(registry) = self.registry {
             let report =
                 move || registry::publish_leader(node.clone(), client.clone(), service.clone(), Arc::clone(&registry));
             tokio::spawn(restart_on_panic("discovery report", report));
