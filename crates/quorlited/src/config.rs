@@ -37,8 +37,10 @@ pub struct Config {
     pub http: HttpConfig,
     /// Settings for the inter-node port and for joining or bootstrapping a cluster.
     pub cluster: ClusterConfig,
-    /// Paths of the automatic backup and restore configurations.
-    pub backups: BackupConfigPaths,
+    /// The `-auto-backup` file, which specifies the backup schedule and destination.
+    pub auto_backup: Option<PathBuf>,
+    /// The `-auto-restore` file, which specifies the backup to restore at first start.
+    pub auto_restore: Option<PathBuf>,
     /// The value of `-cdc-config`. Empty if CDC is disabled.
     pub cdc: String,
     /// The value of `-memory-limit` in bytes, or `None` if the limit is to be detected.
@@ -101,15 +103,6 @@ pub struct ClusterConfig {
     pub bootstrap_expect_timeout: Duration,
     /// Node discovery settings, if discovery is enabled.
     pub discovery: Option<discovery::DiscoveryOptions>,
-}
-
-/// Paths of the configuration files for automatic backup and restore.
-#[derive(Clone, Debug, Default)]
-pub struct BackupConfigPaths {
-    /// The `-auto-backup` file, which specifies the backup schedule and destination.
-    pub backup: Option<PathBuf>,
-    /// The `-auto-restore` file, which specifies the backup to restore at first start.
-    pub restore: Option<PathBuf>,
 }
 
 /// Configuration of graceful shutdown.
@@ -207,10 +200,8 @@ impl Config {
                 discovery: build_discovery_options(parsed),
             },
             cdc: parsed.text("cdc-config"),
-            backups: BackupConfigPaths {
-                backup: path_flag_value(parsed, "auto-backup"),
-                restore: path_flag_value(parsed, "auto-restore"),
-            },
+            auto_backup: path_flag_value(parsed, "auto-backup"),
+            auto_restore: path_flag_value(parsed, "auto-restore"),
             shutdown: ShutdownConfig {
                 drain_timeout: parsed.duration("drain-timeout"),
                 delay: parsed.duration("stop-delay"),

@@ -51,7 +51,7 @@ use tokio::time::error::Elapsed;
 use tracing::{info, warn};
 
 use crate::commands::recover;
-use crate::config::{BackupConfigPaths, Config, HttpConfig, ShutdownConfig};
+use crate::config::{Config, HttpConfig, ShutdownConfig};
 use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
@@ -113,7 +113,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(could_not("install signal handlers"))?;
     log_startup(&config);
     let fd_budget = apply_resource_limits(&mut config)?;
-    let backups = BackupConfigs::read(&config.backups)?;
+    let backups = BackupConfigs::read(&config)?;
     let cdc = read_cdc_config(&config)?;
     let cluster_id = ClusterId::default();
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
@@ -701,10 +701,10 @@ struct BackgroundTask {
 impl BackupConfigs {
     /// Reads the `-auto-backup` and `-auto-restore` configuration files. A configuration is `None` if its flag is not
     /// set.
-    fn read(files: &BackupConfigPaths) -> Result<Self, backup::Error> {
+    fn read(config: &Config) -> Result<Self, backup::Error> {
         Ok(Self {
-            backup: files.backup.as_deref().map(AutoBackup::read).transpose()?,
-            restore: files.restore.as_deref().map(AutoRestore::read).transpose()?,
+            backup: config.auto_backup.as_deref().map(AutoBackup::read).transpose()?,
+            restore: config.auto_restore.as_deref().map(AutoRestore::read).transpose()?,
         })
     }
 
