@@ -286,7 +286,7 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
         reads: read::ReadLimits {
             result_bytes_max: parsed.uint("http-max-result"),
             count_max: count_flag_value(parsed, "http-max-reads"),
-            readers_max: usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0),
+            readers_max: count_flag_value(parsed, "db-max-ro-conns"),
             stall_timeout: parsed.duration("http-stall-timeout"),
             runner: Runner::Threads,
         },
@@ -337,7 +337,7 @@ fn build_store_config(
     config.voter = !parsed.bool("raft-non-voter");
     config.foreign_keys = parsed.bool("fk");
     config.extensions = extensions::parse_built_in_extensions(parsed)?;
-    config.readers_max = usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0);
+    config.readers_max = count_flag_value(parsed, "db-max-ro-conns");
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");
     config.apply_timeout = parsed.duration("raft-apply-timeout");
     config.read_age_max = parsed.duration("db-read-age-max");
@@ -587,8 +587,10 @@ fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
                  -raft-addr, 4002 by default"
             ),
         )?;
+        // Require only text on both sides of the last colon. The host and port are not validated any further.
+        let parts = entry.trim().rsplit_once(':');
         reject_if(
-            split_at_last_colon(entry).is_none(),
+            parts.is_none_or(|(host, port)| host.is_empty() || port.is_empty()),
             format!("-join entry \"{entry}\" must be host:port"),
         )?;
     }
@@ -758,27 +760,16 @@ fn check_unsupported_flags(parsed: &ParsedArgs) -> CheckResult {
         let FlagSupport::Unsupported(feature) = flag.support else {
             continue;
         };
+        // The feature stays disabled if the value is the default, false, zero or empty.
         let is_enabled = parsed
             .explicit_value(flag.name)
-            .is_some_and(|value| !leaves_feature_disabled(flag, value));
+            .is_some_and(|value| !value.is_zero() && *value != default_value(flag));
         reject_if(
             is_enabled,
             format!("-{} is not supported yet: {feature} is not implemented", flag.name),
         )?;
     }
     Ok(())
-}
-
-/// Returns whether `value` leaves the flag's feature disabled, which is the case if the value is the default, false,
-/// zero or empty.
-fn leaves_feature_disabled(flag: &Flag, value: &FlagValue) -> bool {
-    let is_zero = match value {
-        FlagValue::Bool(value) => !value,
-        FlagValue::Text(text) => text.is_empty(),
-        FlagValue::Int(0) | FlagValue::Uint(0) | FlagValue::Duration(0) => true,
-        FlagValue::Int(_) | FlagValue::Uint(_) | FlagValue::Duration(_) => false,
-    };
-    is_zero || *value == default_value(flag)
 }
 
 /// Splits `host:port` like Go's `net.SplitHostPort`, removing any brackets around the host. Returns `None` for an
@@ -792,14 +783,6 @@ pub fn split_address(text: &str) -> Option<(&str, &str)> {
         return (!inner.contains(['[', ']'])).then_some((inner, port));
     }
     (!host.contains([':', '[', ']'])).then_some((host, port))
-}
-
-/// Splits a string at its last colon, and returns `None` unless both parts are non-empty. Nothing else is validated:
-/// for example, `http://nonsense` yields host `http` and port `//nonsense`.
-fn split_at_last_colon(text: &str) -> Option<(&str, &str)> {
-    let text = text.trim();
-    text.rsplit_once(':')
-        .filter(|(host, port)| !host.is_empty() && !port.is_empty())
 }
 
 /// Returns whether `host` is `0.0.0.0` or `::`, which other machines cannot connect to.

@@ -38,6 +38,19 @@ pub enum FlagValue {
     Duration(i64),
 }
 
+impl FlagValue {
+    /// Returns whether the value is false, zero or empty, which Go calls the zero value of its type.
+    pub fn is_zero(&self) -> bool {
+        match self {
+            Self::Text(text) => text.is_empty(),
+            value => matches!(
+                value,
+                Self::Bool(false) | Self::Int(0) | Self::Uint(0) | Self::Duration(0)
+            ),
+        }
+    }
+}
+
 /// A parsed command line.
 #[derive(Clone, Debug, Default)]
 pub struct ParsedArgs {
@@ -560,8 +573,7 @@ pub fn version_line() -> String {
 /// or empty.
 fn format_default(flag: &Flag) -> String {
     match default_value(flag) {
-        FlagValue::Bool(false) | FlagValue::Int(0) | FlagValue::Uint(0) | FlagValue::Duration(0) => String::new(),
-        FlagValue::Text(text) if text.is_empty() => String::new(),
+        value if value.is_zero() => String::new(),
         FlagValue::Text(text) => format!(" (default: \"{text}\")"),
         FlagValue::Bool(_) | FlagValue::Int(_) | FlagValue::Uint(_) | FlagValue::Duration(_) => {
             format!(" (default: {})", flag.default)
