@@ -241,8 +241,9 @@ impl DatabaseWriter {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change. To retry after running out of disk
-    /// space or memory, call [`link_or_copy`] on the same file again, and then call this method again.
+    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change, and [`Error::CorruptDatabase`] if
+    /// this database's system tables are corrupt. To retry after running out of disk space or memory, call
+    /// [`link_or_copy`] on the same file again, and then call this method again.
     pub fn adopt(&self, path: &Path, options: &DatabaseOptions) -> Result<(), Error> {
         disk::clear_failure();
         self.without_authorizer(|current| adopt(path, self.state(), Some(current), options))
@@ -320,7 +321,18 @@ fn copy_preserved_tables(from: &Connection, to: &Connection) -> Result<(), Error
         PRESERVED_TABLES.iter().try_for_each(|table| copy(table))?;
         to.execute_batch("COMMIT")
     };
-    copy_all().map_err(Error::sqlite("copy the idempotency keys"))
+    let what = "copy the idempotency keys";
+    copy_all().map_err(|error| match error.sqlite_error_code() {
+        // Both databases were created with the same table definitions, so intact rows can always be read and inserted.
+        // `Unknown` is SQLite's generic error, e.g. for a wrong number of columns, and `None` is e.g. invalid UTF-8.
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::ConstraintViolation | ErrorCode::Unknown) | None => {
+            Error::CorruptDatabase {
+                what: what.to_owned(),
+                message: error::sqlite_message(&error),
+            }
+        }
+        Some(_) => Error::sqlite(what)(error),
+    })
 }
 
 /// Rejects files that SQLite would reject with a less helpful message, or only on the first write.

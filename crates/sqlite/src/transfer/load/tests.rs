@@ -316,6 +316,35 @@ fn load_preserves_committed_and_uncommitted_idempotency_state() {
     assert_eq!(writer.loads().unwrap(), [load]);
 }
 
+/// A load reads every row of the current database's system tables. Only [`Error::CorruptDatabase`] makes the node
+/// resync. After any other error, it would stop at the load's entry after every restart.
+#[test]
+fn corrupt_system_table_is_reported_as_corruption_by_a_load() {
+    const PAGE_BYTES: usize = 4096;
+    let mut fixture = Fixture::new();
+    let intact = fixture.make_file_with_connection(|connection| {
+        connection.pragma_update(None, "page_size", 4096).unwrap();
+        system_tables::create(connection, &ReplicaState::default()).unwrap();
+    });
+    let file = fixture.make_file(SETUP_SQL);
+    // Page 2 belongs to `sqlite_quorlite`, and page 3 to `sqlite_quorlite_keys`.
+    for page in [&[0xff; PAGE_BYTES][..], &intact[PAGE_BYTES..2 * PAGE_BYTES]] {
+        let mut corrupt = intact.clone();
+        corrupt[2 * PAGE_BYTES..3 * PAGE_BYTES].copy_from_slice(page);
+        let path = fixture.dir.path().join("corrupt.sqlite");
+        fs::write(&path, corrupt).unwrap();
+        let current = Connection::open(&path).unwrap();
+        let pending = fixture.upload_file(&file).unwrap();
+        let result = adopt(
+            &pending.database(),
+            &state_at_index_9(),
+            Some(&current),
+            &fixture.options,
+        );
+        assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
+    }
+}
+
 #[test]
 fn adoption_leaves_file_unchanged_and_is_repeatable() {
     let mut fixture = Fixture::new();
