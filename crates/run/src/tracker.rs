@@ -485,10 +485,7 @@ impl Tracker {
         let (Some(id), Some((_, _, wal))) = (database.id, &mut database.wal) else {
             return Ok(());
         };
-        let before = PendingWrite {
-            bytes: &[],
-            ..*pending_write
-        };
+        let before = PendingWrite::empty(pending_write.file);
         let reverted = wal.pages_in_frames(&before, wal.previous_commit_frames()..wal.committed_frames())?;
         wal.revert_last_commit();
         let file = File::open(self.dir.join(path))?;
@@ -523,11 +520,7 @@ impl Tracker {
             _ => return diff_and_commit_pages(owner, &mut [(path, database, content)]),
         };
         if wal.has_commits() {
-            let unmodified_wal = PendingWrite {
-                file: &file,
-                bytes: &[],
-                offset: 0,
-            };
+            let unmodified_wal = PendingWrite::empty(&file);
             let last = wal.pages_in_frames(&unmodified_wal, wal.previous_commit_frames()..wal.committed_frames())?;
             let mut transaction = owner.begin_commit();
             transaction.begin_file(id, Some(content.length()))?;
@@ -542,7 +535,7 @@ impl Tracker {
     /// Stores the transactions of the databases at `paths`, whose journals are about to be deleted, truncated or
     /// zeroed.
     fn store_journaled_commits(&mut self, paths: &[String]) -> Result<(), TrackerError> {
-        let mut full_compare_paths = Vec::new();
+        let (mut non_empty_paths, mut needs_full_compare) = (Vec::new(), false);
         for path in paths {
             let location = self.dir.join(path);
             let Ok(file) = File::open(&location) else { continue };
@@ -551,13 +544,18 @@ impl Tracker {
             self.prepare_commit(path)?;
             let database = self.track_database(path)?;
             database.detect_external_changes(&location)?;
-            if content.page_size != 0 && (database.needs_full_compare || database.page_size != content.page_size) {
-                full_compare_paths.push(path.clone());
+            if content.page_size != 0 {
+                needs_full_compare |= database.needs_full_compare || database.page_size != content.page_size;
+                non_empty_paths.push(path.clone());
             }
         }
-        self.store_databases(&full_compare_paths)?;
+        if needs_full_compare {
+            // Compare all of the transaction's databases, even if only one of them needs it. If the others were stored
+            // in a second commit, a failover between the two commits would leave the transaction half applied.
+            return self.store_databases(&non_empty_paths);
+        }
         let mut transaction = self.owner.begin_commit();
-        for path in paths.iter().filter(|path| !full_compare_paths.contains(path)) {
+        for path in paths {
             let Some(database) = self.databases.get_mut(path) else {
                 continue;
             };

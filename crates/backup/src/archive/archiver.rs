@@ -126,11 +126,11 @@ struct BaseBackupUpload {
 }
 
 impl Archiver {
-    /// Creates an archiver, or returns `None` if archiving is disabled.
-    pub fn new(config: &AutoBackup, node: Node, service: Service) -> Option<Self> {
-        Some(Self {
+    /// Creates an archiver that uploads new log entries at intervals of `delay`.
+    pub fn new(config: &AutoBackup, delay: Duration, node: Node, service: Service) -> Self {
+        Self {
             archive: Archive::new(config.destination.clone()),
-            delay: config.archive_delay?,
+            delay,
             retention: config.retention,
             node,
             service,
@@ -141,7 +141,7 @@ impl Archiver {
             blocked_since: None,
             heartbeat_due: Instant::now(),
             concurrent_clusters: None,
-        })
+        }
     }
 
     /// Runs until the sender of `stop` is dropped, and then archives the remaining entries.
@@ -637,11 +637,11 @@ async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Rete
         // expired base backups and deletes the remaining segments.
         let segments = remove_segments(archive, other, first.map_or(u64::MAX, |first| first.index)).await?;
         for base in expired {
-            archive.remove_base_backup(base).await?;
+            archive.remove(&archive.base_backup_path(base)).await?;
         }
         if is_obsolete {
             for span in own_spans {
-                archive.remove_cluster_span(span).await?;
+                archive.remove(&archive.span_path(span)).await?;
             }
         }
         let cluster = format!("{other:016x}");
@@ -666,7 +666,7 @@ async fn remove_segments(archive: &Archive, cluster: u64, last: u64) -> Result<u
             return Ok(removed);
         }
         removed += segments.len();
-        let remove = |object| async move { archive.remove_segment(cluster, &object).await };
+        let remove = |object| async move { archive.remove(&archive.segment_path(cluster, &object)).await };
         let mut removals = stream::iter(segments)
             .map(remove)
             .buffer_unordered(CONCURRENT_DELETES_MAX);
