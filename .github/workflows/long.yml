@@ -15,7 +15,8 @@ jobs:
       matrix:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
         # need Docker, systemd or micromamba.
-        group: [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, supervisor, applications, docs]
+        group:
+          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, supervisor, applications, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
