@@ -13,6 +13,7 @@ use hyper_util::rt::TokioIo;
 pub use launcher::Addresses;
 use launcher::{ServerProcess, Signal};
 use net::{Channel, Dial as _, NodeSecrets, TcpTransport};
+use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -61,6 +62,14 @@ pub fn run_quorlited(args: &[&str]) -> (Option<i32>, String, String) {
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
 
+/// Raises this process's soft limit on open files to the hard limit. Several tests open hundreds of connections each,
+/// and can exceed the usual soft limit of 1,024 when they run concurrently.
+fn raise_open_file_limit() {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    setrlimit(Resource::Nofile, limit).unwrap();
+}
+
 impl TestServer {
     /// Starts a server on free ports and waits until it is ready.
     pub async fn start(dir: &Path, args: &[&str]) -> Self {
@@ -98,6 +107,7 @@ impl TestServer {
     }
 
     fn spawn_command(command: Command, dir: &Path, addresses: &Addresses, args: &[&str]) -> Self {
+        raise_open_file_limit();
         Self {
             process: ServerProcess::start_node(command, addresses, args, dir).unwrap(),
             tls: None,
