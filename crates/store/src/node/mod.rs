@@ -199,7 +199,7 @@ impl Node {
 
     /// Proposes a command without an execution timeout, and waits until it is applied on this node.
     pub(crate) fn propose(&self, command: Command, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        let deadline = Instant::now() + timeout;
+        let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
         Box::pin(async move { self.submit(command, WriteOptions::default(), deadline).await.0 })
     }
 

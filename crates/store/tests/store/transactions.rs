@@ -6,7 +6,9 @@ use std::time::Duration;
 use command::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
+use futures_util::FutureExt;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::node::write_queue::WriteOptions;
 use store::{Error, Node};
 
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
@@ -177,6 +179,38 @@ async fn active_transaction_keeps_the_write_lock_until_it_commits() {
     let (committed, _) = tokio::join!(holding, execute_ok(&leader, &["UPDATE stock SET n = n + 1"]));
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
     assert_eq!(read_stock(&leader).await, ["13"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn abandoned_write_keeps_waiting_for_the_write_lock_only_if_it_has_a_key() {
+    let cluster = Cluster::form_with(&["a"], |config| {
+        config.transactions.write_lock_hold_max = 100 * TIMEOUT;
+        config.transactions.write_lock_idle_max = 100 * TIMEOUT;
+    })
+    .await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
+    let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
+    run_ok(&mut transaction, "DELETE FROM stock").await;
+    for (n, key) in [(1, None), (2, Some(make_commit_key("key")))] {
+        let insert = Statement::new(format!("INSERT INTO stock(n) VALUES({n})"));
+        let mut write = leader.stamp(vec![insert], RequestKind::Execute, true);
+        write.key = key;
+        // Poll the write once, and then drop the future to simulate a client that disconnects.
+        let pending = leader.write_with_options(write, WriteOptions::default(), TIMEOUT);
+        assert!(pending.now_or_never().is_none());
+    }
+    let find_waiting = || leader.active_writes().pop();
+    assert!(
+        wait_for("a waiting write", find_waiting)
+            .await
+            .sql
+            .ends_with("VALUES(2)")
+    );
+    let applied = leader.applied();
+    transaction.rollback(TIMEOUT).await.expect("a leader with a quorum");
+    wait_for("the write with a key", || (leader.applied() > applied).then_some(())).await;
+    assert_eq!(read_stock(&leader).await, ["2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -327,41 +327,58 @@ impl Node {
         lock_guard: Option<&WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
-        let deadline = Instant::now() + timeout;
+        let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
         if let Err(error) = self.inner.check_writable() {
-            return (Err(error), Arc::new(command));
+            return (Err(error), command);
         }
-        let write_lock = &self.inner.write_lock;
-        let _permit = match write_lock.try_acquire_permit() {
-            None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
-                // The future that waits for the lock is boxed below, so that it does not enlarge the future of every
-                // write.
-                let waiting = ActiveWrite {
-                    client: options.client,
-                    is_running: false,
-                    ..self.make_active_write(command.statements())
-                };
-                let acquired = self.run_as_active_write(waiting, write_lock.acquire_permit(deadline));
-                match Box::pin(acquired)
-                    .await
-                    .and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR))
-                {
-                    Ok(permit) => Some(permit),
-                    Err(error) => return (Err(error), Arc::new(command)),
-                }
-            }
-            permit => permit,
+        let permit = self.inner.write_lock.try_acquire_permit();
+        if permit.is_some() || lock_guard.is_some_and(WriteLockGuard::is_held) || !self.is_active_leader() {
+            return self.submit(command, options, deadline).await;
+        }
+        if !has_own_key(&command) {
+            // Box the future, so that it does not enlarge the future of every write.
+            return Box::pin(self.submit_after_lock(command, options, deadline, None)).await;
+        }
+        // This write must keep waiting if its client disconnects, so it needs its own task and its own memory.
+        let memory = match self.inner.write_queue.reserve(command_size(&command)) {
+            Ok(memory) => Some(memory),
+            Err(error) => return (Err(error), command),
         };
-        self.submit(command, options, deadline).await
+        let (node, detached) = (self.clone(), Arc::clone(&command));
+        let joined =
+            tokio::spawn(async move { node.submit_after_lock(detached, options, deadline, memory).await }).await;
+        joined.unwrap_or_else(|error| (Err(Error::Stopped(error.to_string())), command))
+    }
+
+    /// Waits until no transaction holds the write lock, and then submits the command. The write can be listed and
+    /// canceled while it waits. `memory` is released after the wait, because the queue makes its own reservation.
+    async fn submit_after_lock(
+        &self,
+        command: Arc<Command>,
+        options: WriteOptions,
+        deadline: Instant,
+        memory: Option<Reservation>,
+    ) -> Completion {
+        let waiting = ActiveWrite {
+            client: options.client,
+            is_running: false,
+            ..self.make_active_write(command.statements())
+        };
+        let acquired = self.run_as_active_write(waiting, self.inner.write_lock.acquire_permit(deadline));
+        let acquired = acquired.await.and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR));
+        drop(memory);
+        match acquired {
+            Ok(_permit) => self.submit(command, options, deadline).await,
+            Err(error) => (Err(error), command),
+        }
     }
 
     /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
     /// toward `deadline`.
     ///
-    /// Dropping the future cancels the command, unless it has an idempotency key that the client chose (rather than one
-    /// that the proxy added). Such a client is expected to retry, and then receives the stored reply.
-    pub(super) async fn submit(&self, command: Command, options: WriteOptions, deadline: Instant) -> Completion {
-        let (queue, command) = (&*self.inner.write_queue, Arc::new(command));
+    /// Dropping the future cancels the command, unless the command [has its own key](has_own_key).
+    pub(super) async fn submit(&self, command: Arc<Command>, options: WriteOptions, deadline: Instant) -> Completion {
+        let queue = &*self.inner.write_queue;
         let bytes = command_size(&command);
         let memory = match self.admit(&command, bytes, deadline).await {
             Ok(memory) => memory,
@@ -371,9 +388,7 @@ impl Node {
             client_id: options.client_id,
             id: queue.next_id(),
         };
-        let origin = command.key().and_then(|key| key.origin.as_ref());
-        let has_own_key = matches!(origin, Some(KeyOrigin::Client(key)) if !key.is_from_proxy);
-        let mut cancel = CancelOnDrop((!has_own_key).then_some((queue, ticket)));
+        let mut cancel = CancelOnDrop((!has_own_key(&command)).then_some((queue, ticket)));
         let (completion, mut completed) = oneshot::channel();
         let request = Request {
             command,
@@ -442,6 +457,13 @@ impl Inner {
         };
         state.complete(ticket, Err(error));
     }
+}
+
+/// Returns whether `command` has an idempotency key that the client chose, rather than one that the proxy added. Such a
+/// client is expected to retry after a disconnect, and then receives the stored reply.
+fn has_own_key(command: &Command) -> bool {
+    let origin = command.key().and_then(|key| key.origin.as_ref());
+    matches!(origin, Some(KeyOrigin::Client(key)) if !key.is_from_proxy)
 }
 
 /// Returns whether `text` is one statement whose duration depends on the size of the database and that cannot be split
