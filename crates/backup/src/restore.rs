@@ -421,6 +421,7 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
         bytes: offset,
         form: LoadFormat::Restore,
         key: None,
+        execution_time_max: None,
     };
     match node.finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),

@@ -452,6 +452,7 @@ paths:
         `store.load_check` in `/status`.
       operationId: load
       parameters:
+        - $ref: "#/components/parameters/db_timeout"
         - name: force
           in: query
           description: Also replace the files of applications that use `quorlite run`.

@@ -246,6 +246,9 @@ pub struct FinishLoadRequest {
     /// Whether to report the load's execution time.
     #[prost(bool, tag = "5")]
     pub timings: bool,
+    /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
+    #[prost(uint64, tag = "6")]
+    pub db_timeout_us: u64,
 }
 
 /// A request to remove a node from the cluster; see [`Operation::Remove`].
@@ -512,6 +515,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             bytes: load.bytes,
             form: load.form(),
             key: load.key.clone(),
+            execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
         }
     }
 }

@@ -465,6 +465,7 @@ impl Service {
             load_id: self.backend()?.node.generate_load_id(),
             bytes: 0,
             timings: false,
+            db_timeout_us: 0,
         })
     }
 
@@ -518,6 +519,8 @@ pub struct LoadUpload {
     bytes: u64,
     /// Whether to report the load's execution time.
     pub timings: bool,
+    /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
+    pub db_timeout_us: u64,
 }
 
 impl LoadUpload {
@@ -578,6 +581,7 @@ impl LoadUpload {
             form: form.into(),
             key,
             timings: self.timings,
+            db_timeout_us: self.db_timeout_us,
         };
         let caller = Caller { timeout, ..self.caller };
         self.service.run_on_leader(&caller, Operation::Load(request)).await

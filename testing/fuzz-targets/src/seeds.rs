@@ -441,6 +441,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         form: 1,
         key: None,
         timings: true,
+        db_timeout_us: 0,
     };
     [
         Operation::Execute(sql.clone()),

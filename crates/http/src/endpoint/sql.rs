@@ -395,7 +395,7 @@ fn parse_read_consistency(request: &ApiRequest) -> ReadConsistency {
     }
 }
 
-fn to_nonzero_micros(duration: Duration) -> u64 {
+pub(super) fn to_nonzero_micros(duration: Duration) -> u64 {
     // Return at least 1 microsecond, because the request fields that store these durations use 0 for "not set".
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }

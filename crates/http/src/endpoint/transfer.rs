@@ -260,6 +260,9 @@ async fn load_from_body(
                 false => load.default_finish_timeout(),
             };
             load.timings = request.params.has_flag("timings");
+            if form == LoadFormat::Sql {
+                load.db_timeout_us = request.params.db_timeout().map_or(0, sql::to_nonzero_micros);
+            }
             let finished = load.finish(form, key, timeout).await;
             Ok(match finished {
                 Ok(served) => make_load_response(request, form, &served.response, served.served_by.as_deref()),

@@ -417,8 +417,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
 /// Sends a buffered transaction to `/db/load`.
 fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
-    // A load has no timeout, so `PRAGMA db_timeout` affects only later requests.
-    let (statements, _) = apply_timeout_pragmas(session, &texts);
+    let (statements, db_timeout) = apply_timeout_pragmas(session, &texts);
     let (mut text, mut line) = ("BEGIN;".to_owned(), 1);
     for (statement, location) in statements.iter().zip(&open.locations) {
         // Pad with newlines so that each statement keeps its line number from the script, because the server's error
@@ -431,7 +430,11 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
         line += padding + statement.lines().count();
     }
     text.push_str("COMMIT;");
-    let request = OutgoingRequest::post("db/load", Upload::sql(text))
+    let path = match db_timeout.is_zero() {
+        true => "db/load".to_owned(),
+        false => format!("db/load?db_timeout={}us", db_timeout.as_micros()),
+    };
+    let request = OutgoingRequest::post(&path, Upload::sql(text))
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
     match send_load_request(session, &request)? {

@@ -35,6 +35,13 @@ async fn endless_write_can_be_stopped_through_any_node() {
         let timed_out = node.post_text("/db/execute?db_timeout=100ms", ENDLESS_WRITE).await;
         assert!(timed_out.contains("execute timeout"), "{timed_out}");
 
+        let dump = format!(
+            "INSERT INTO t VALUES(0); {};",
+            &ENDLESS_WRITE[2..ENDLESS_WRITE.len() - 2]
+        );
+        let timed_out = node.post_text("/db/load?db_timeout=100ms", &dump).await;
+        assert!(timed_out.contains("execute timeout"), "{timed_out}");
+
         let cancel = async {
             let target = format!("/quorlite/queries?id={}", wait_for_running_write(leader).await);
             assert_eq!(leader.send(hyper::Method::DELETE, &target, &[], "").await.status, 200);

@@ -27,6 +27,7 @@ use crate::apply::load::Generations;
 use crate::apply::{Applier, GenerationSwitch};
 use crate::database::{Databases, run_low_priority};
 use crate::error::Error;
+use crate::node::write_queue::WriteOptions;
 use crate::node::{Node, maintenance};
 use crate::raft::codec;
 use crate::raft::state_machine::command_action;
@@ -154,8 +155,12 @@ impl Node {
             seed: self.inner.environment.random.next(),
             key: request.key,
         };
-        self.propose(Command::new(Some(CommandAction::Load(load))), timeout)
-            .await
+        let options = WriteOptions {
+            execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
+            ..WriteOptions::default()
+        };
+        let command = Arc::new(Command::new(Some(CommandAction::Load(load))));
+        self.submit(command, options, Instant::now() + timeout).await.0
     }
 
     /// Discards loads that have received no chunk since log entry `index`, on the assumption that their clients have
@@ -173,6 +178,7 @@ impl Node {
                     bytes: 0,
                     form: LoadFormat::Cancel,
                     key: None,
+                    execution_time_max: None,
                 };
                 self.propose_load(discard, timeout).await?;
                 info!(load, "discarded the uploaded data of an abandoned load");
@@ -217,6 +223,7 @@ impl Node {
                 bytes,
                 form: LoadFormat::Boot,
                 key: None,
+                execution_time_max: None,
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
@@ -259,6 +266,8 @@ pub struct LoadRequest {
     pub form: LoadFormat,
     /// An idempotency key that makes it safe to retry the request.
     pub key: Option<IdempotencyKey>,
+    /// Maximum execution time of a SQL dump, or `None` for no limit.
+    pub execution_time_max: Option<Duration>,
 }
 
 /// A file being uploaded for `/boot`.

@@ -102,6 +102,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         bytes: bytes.len() as u64,
         form,
         key: None,
+        execution_time_max: None,
     };
     node.finish_load(request, TIMEOUT).await.expect("accepted")
 }
@@ -384,6 +385,7 @@ async fn retried_load_returns_its_original_reply() {
             bytes: file.len() as u64,
             form,
             key: Some(key.clone()),
+            execution_time_max: None,
         };
         let reply = leader.finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
@@ -417,6 +419,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         bytes: half.len() as u64,
         form: LoadFormat::File,
         key: Some(key),
+        execution_time_max: None,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
     let load_id = leader.generate_load_id();

@@ -277,6 +277,7 @@ impl LoadData {
             bytes: self.bytes.len() as u64,
             form: self.format,
             key: self.key.clone(),
+            execution_time_max: None,
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {
