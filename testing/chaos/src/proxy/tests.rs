@@ -12,11 +12,11 @@ fn apply_faults_and_measure_delay(route: &RouteFaults, chunk: &mut [u8]) -> Dura
     route.apply_faults(chunk, &mut SeededRng::new(1, "chunk")) - begin
 }
 
-#[test]
-fn healthy_route_changes_nothing() {
+#[tokio::test(start_paused = true)]
+async fn healthy_route_changes_nothing() {
     let mut chunk = [7; 100];
-    let due = RouteFaults::new().apply_faults(&mut chunk, &mut SeededRng::new(1, "chunk"));
-    assert!(due <= Instant::now());
+    let delay = apply_faults_and_measure_delay(&RouteFaults::new(), &mut chunk);
+    assert_eq!(delay, Duration::ZERO);
     assert_eq!(chunk, [7; 100]);
 }
 
