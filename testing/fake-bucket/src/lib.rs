@@ -87,6 +87,8 @@ struct State {
     /// Incomplete multipart uploads, by upload ID.
     incomplete_uploads: BTreeMap<usize, (Object, BTreeMap<usize, Vec<u8>>)>,
     uploads_started: usize,
+    /// IDs of the S3 multipart uploads that any request has referred to.
+    used_upload_ids: BTreeSet<usize>,
     /// IDs of completed multipart uploads. They are remembered because a client that did not receive the response may
     /// repeat its request to complete the upload.
     finished: BTreeSet<usize>,
@@ -114,6 +116,13 @@ struct Request {
     range: String,
     has_checksum: bool,
     body: Vec<u8>,
+}
+
+impl Request {
+    /// Returns the ID of the S3 multipart upload that this request refers to.
+    fn upload_id(&self) -> Option<usize> {
+        self.query.get("uploadId")?.parse().ok()
+    }
 }
 
 struct Response {
@@ -219,10 +228,12 @@ impl TestBucket {
         lock_state(&self.state).incomplete_uploads.len()
     }
 
-    /// Returns the number of stored parts in S3 multipart uploads that were neither completed nor aborted.
-    pub fn incomplete_parts(&self) -> usize {
+    /// Like [`Self::incomplete_uploads`], but counts only the S3 uploads whose ID the client has used in a request,
+    /// even a failed one. A client cannot abort an upload whose ID it never received.
+    pub fn incomplete_uploads_known_to_client(&self) -> usize {
         let state = lock_state(&self.state);
-        state.incomplete_uploads.values().map(|(_, parts)| parts.len()).sum()
+        let ids = state.incomplete_uploads.keys();
+        ids.filter(|id| state.used_upload_ids.contains(*id)).count()
     }
 
     /// Returns the total number of multipart uploads started.
@@ -238,6 +249,7 @@ fn lock_state(state: &Mutex<State>) -> MutexGuard<'_, State> {
 async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream).await? {
+        lock_state(state).used_upload_ids.extend(request.upload_id());
         let fault = lock_state(state).take_fault_for(&request);
         let response = match fault {
             Some(Fault::Hang) => {
@@ -399,12 +411,11 @@ impl State {
                 ))
             };
         }
-        let upload = request.query.get("uploadId").and_then(|id| id.parse::<usize>().ok());
         let object = || Object {
             bytes: request.body.clone(),
             metadata: request.metadata.clone(),
         };
-        match (request.method.as_str(), upload) {
+        match (request.method.as_str(), request.upload_id()) {
             ("GET", None) if request.key.is_empty() => self.handle_list(request),
             ("GET" | "HEAD", None) => self.handle_get(&request.key),
             ("PUT", None) => {

@@ -229,9 +229,11 @@ async fn upload_that_times_out_is_aborted_and_retried() {
     fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
     fixture.assert_upload_recovers_from(Fault::Hang, "timed out").await;
     running.stop().await;
-    // Count parts instead of uploads. On a busy machine, the request that starts an upload can time out too. The client
-    // then never receives the ID of that empty upload, and cannot abort it.
-    fixture.wait_until(|| fixture.bucket.incomplete_parts() == 0).await;
+    // On a busy machine, other requests can time out too. The client may then never receive the ID of an upload, or
+    // stop waiting before the server has processed an abort request.
+    fixture
+        .wait_until(|| fixture.bucket.incomplete_uploads_known_to_client() == 0)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

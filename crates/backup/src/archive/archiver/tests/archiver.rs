@@ -246,10 +246,17 @@ async fn failed_uploads_are_retried() {
     let running = fixture.start_archiver();
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until_archived().await;
-    for fault in [Fault::Status(500), Fault::Disconnect, Fault::Hang] {
+    for (fault, expected) in [
+        (Fault::Status(403), "access denied"),
+        (Fault::Status(500), ""),
+        (Fault::Disconnect, ""),
+        (Fault::Hang, ""),
+    ] {
         fixture.bucket.fail_uploads(Some(fault), 0);
         fixture.execute_write("INSERT INTO t VALUES(1)").await;
-        fixture.wait_until(|status| status.error.is_some()).await;
+        fixture
+            .wait_until(|status| status.error.as_ref().is_some_and(|error| error.contains(expected)))
+            .await;
         fixture.bucket.fail_uploads(None, 0);
         fixture.wait_until_archived().await;
         // An upload that failed just before the fault was cleared is retried on the next tick.
