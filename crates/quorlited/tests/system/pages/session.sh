@@ -72,14 +72,17 @@ quorlite() {
   esac
 }
 
-# stream COUNT COMMAND…: runs COMMAND, which never exits, until the current block has printed COUNT non-empty lines.
+# stream COUNT SECONDS ARG…: replaces `curl -sN -m SECONDS ARG…`. Starts counting the seconds only after the current
+# block has printed COUNT non-empty lines, so that a busy machine cannot cut the output short, and any unexpected
+# message that follows is still printed. Omits the change feed's periodic heartbeats, which depend on timing.
 stream() {
-  "${@:2}" &
+  curl -sN "${@:3}" > >(sed -u '1!{/^{"id":"[^"]*","through":[0-9]*}$/d}') &
   local process=$!
   until [ "$(grep -c . /proc/$$/fd/1)" -ge "$1" ]; do
     kill -0 "$process" || return
     sleep 0.05
   done
+  sleep "$2"
   kill "$process"
 }
 
