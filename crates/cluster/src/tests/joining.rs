@@ -1,6 +1,6 @@
 //! Tests joining a cluster: redirects, retries and rejections.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use command::entry::ExtensionId;
 use service::route::{PeerError, Peers as _};
@@ -35,6 +35,15 @@ fn retrying_join_options(targets: &[&TestNode]) -> JoinOptions {
 async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error> {
     let joining = join::join(&joiner.node, &joiner.bootstrap, &joiner.client, true, options);
     with_timeout(joining).await
+}
+
+/// Joins through `leader`, and asserts that the first attempt succeeds unless it takes long enough to time out.
+async fn join_ok(joiner: &TestNode, leader: &TestNode) {
+    let started = Instant::now();
+    if let Err(error) = run_join(joiner, &join_options(&[leader])).await {
+        assert!(started.elapsed() >= Duration::from_secs(1), "{error}");
+        run_join(joiner, &retrying_join_options(&[leader])).await.unwrap();
+    }
 }
 
 /// Sends `request` to `address` with the RPC client of `node`.
@@ -145,7 +154,7 @@ async fn joiner_stores_secret_before_becoming_member() {
         )
         .await;
     assert!(joined.is_err() && member_names(&leader) == ["n1"]);
-    run_join(&joiner, &retrying_join_options(&[&leader])).await.unwrap();
+    join_ok(&joiner, &leader).await;
     assert!(joiner.bootstrap.secret().is_some() && joiner.bootstrap.secret() == leader.bootstrap.secret());
     joiner.client.describe(leader.address(), TEST_TIMEOUT).await.unwrap();
     let file = std::fs::metadata(joiner.dir.path().join("secret")).unwrap();
@@ -167,7 +176,7 @@ async fn node_id_can_be_reused_only_after_the_old_node_stops() {
         assert!(error.to_string().contains(&text), "{error}");
     }
     followers.remove(0).stop().await;
-    run_join(&twin, &retrying_join_options(&[&leader])).await.unwrap();
+    join_ok(&twin, &leader).await;
     let members = leader.node.members();
     assert!(members.iter().any(|member| member.peer == *twin.peer()), "{members:?}");
 }

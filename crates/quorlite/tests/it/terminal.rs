@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
@@ -25,6 +25,8 @@ struct Terminal {
     keys: File,
     output: Receiver<Vec<u8>>,
     screen: vt100::Parser,
+    /// Whether a request for completions or hints may have timed out. The shell caches the resulting empty list.
+    may_have_timed_out: bool,
 }
 
 impl Terminal {
@@ -73,6 +75,7 @@ impl Terminal {
             keys,
             output,
             screen: vt100::Parser::new(24.try_into().unwrap(), width.try_into().unwrap(), 0),
+            may_have_timed_out: false,
         };
         terminal.wait_for_text("Welcome to the ");
         terminal.wait_for_prompt();
@@ -128,13 +131,21 @@ impl Terminal {
         })
     }
 
-    /// Enters `line` repeatedly until the screen shows `text`. The shell omits completions and hints if the node takes
-    /// more than a second to provide them, which can happen on a busy machine.
+    /// Enters `line`, and asserts that the screen shows `text`. The shell omits completions and hints if the node takes
+    /// more than a second to provide them, so this retries, but only after an attempt has taken that long.
     fn enter_until_shown(&mut self, line: &str, text: &str) {
         wait_until(text, || {
+            let started = Instant::now();
             self.enter(line);
             let has_finished = |screen: &str| screen.contains('\n') && ends_with_prompt(screen);
-            self.wait_until("the next prompt", has_finished).contains(text)
+            let screen = self.wait_until("the next prompt", has_finished);
+            self.may_have_timed_out |= started.elapsed() >= Duration::from_secs(1);
+            let is_shown = screen.contains(text);
+            assert!(
+                is_shown || self.may_have_timed_out,
+                "{text:?} is not on the screen:\n{screen}"
+            );
+            is_shown
         });
     }
 
