@@ -69,6 +69,7 @@ export const backup = {
       await listed;
     }
     await page.getByText("Returned an error DELETE FROM lost_and_found").waitFor();
+    assert.doesNotMatch(await entry.textContent(), /Returned an error/);
     await entry.getByRole("button", { name: "Before this…" }).click();
     await page.getByLabel("Table", { exact: true }).fill("lost");
     await page.getByRole("button", { name: "Preview" }).click();
