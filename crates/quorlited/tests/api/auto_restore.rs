@@ -78,17 +78,40 @@ async fn wait_for_content_hash(node: &TestServer, content: &Value) {
     .await;
 }
 
-/// Waits until the node with the data directory `dir` has started to load the backup.
-async fn wait_until_loading(dir: &Path) {
-    let databases = dir.join("db");
-    wait_until("no load was started", || {
-        let entries = std::fs::read_dir(&databases).into_iter().flatten().flatten();
-        entries.into_iter().any(|entry| {
-            let is_load = entry.file_name().to_string_lossy().starts_with("load-");
-            is_load && entry.metadata().is_ok_and(|metadata| metadata.len() > 0)
-        })
+/// Returns whether the data directory `dir` contains the staging file of an unfinished load.
+fn has_unfinished_load(dir: &Path) -> bool {
+    let mut entries = std::fs::read_dir(dir.join("db")).into_iter().flatten().flatten();
+    entries.any(|entry| {
+        let is_load = entry.file_name().to_string_lossy().starts_with("load-");
+        is_load && entry.metadata().is_ok_and(|metadata| metadata.len() > 0)
     })
-    .await;
+}
+
+/// Waits until `node`, whose data directory is `dir`, has started to load the backup with the hash `content`. If this
+/// thread stalls, the load may already have finished.
+async fn wait_for_load_to_start(node: &TestServer, dir: &Path, content: &Value) {
+    tokio::select! {
+        () = wait_until("no load was started", || has_unfinished_load(dir)) => {}
+        () = wait_for_content_hash(node, content) => {}
+    }
+}
+
+/// Kills a new node in the middle of its restore, and returns its data directory. Repeats the attempt with another
+/// directory if the restore finishes first.
+async fn interrupt_restore(stored: &StoredBackup, files: &ConfigFiles) -> (tempfile::TempDir, PathBuf) {
+    let backup = stored.object();
+    for _ in 0..10 {
+        let (temp_dir, dir) = temp_data_dir();
+        let node = TestServer::spawn(&dir, &Addresses::free(), &files.args());
+        wait_for_load_to_start(&node, &dir, &stored.content).await;
+        drop(node);
+        if has_unfinished_load(&dir) {
+            return (temp_dir, dir);
+        }
+        // The node may have replaced the backup with its own.
+        stored.bucket.put(BACKUP_NAME, backup.clone());
+    }
+    panic!("the restore always finished before the node was killed");
 }
 
 #[tokio::test]
@@ -115,10 +138,7 @@ async fn corrupt_backup_is_fatal_and_the_next_start_restores_a_valid_one() {
 async fn interrupted_restore_starts_over() {
     let stored = StoredBackup::new(15_000_000).await;
     let files = ConfigFiles::new(&stored.bucket, "");
-    let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::spawn(&dir, &Addresses::free(), &files.args());
-    wait_until_loading(&dir).await;
-    drop(node);
+    let (_temp_dir, dir) = interrupt_restore(&stored, &files).await;
 
     let node = TestServer::start(&dir, &files.args()).await;
     wait_for_content_hash(&node, &stored.content).await;
@@ -167,7 +187,7 @@ async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bu
     let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
     let launch = |position: usize, dir: &Path| TestServer::spawn(dir, &addresses[position], &args);
     let mut nodes: Vec<TestServer> = (0..3).map(|position| launch(position, &dirs[position].1)).collect();
-    wait_until_loading(&dirs[0].1).await;
+    wait_for_load_to_start(&nodes[0], &dirs[0].1, &stored.content).await;
     for _ in 0..3 {
         let leader = nodes[0]
             .wait_for("/leader", |response| response.status == 200)

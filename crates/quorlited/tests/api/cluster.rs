@@ -9,9 +9,12 @@ use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, te
 /// heartbeats for long enough to cause an election.
 const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=10s", "-raft-commit-timeout=100ms"];
 
-/// A flag for tests that stop the leader and wait for an election. The timeout still leaves room for a stall of several
+/// A flag for tests that stop the leader and wait for an election. The timeout still tolerates a stall of several
 /// seconds, both before the leader is stopped and while a request waits for the next leader.
 pub const FAILOVER_FLAG: &str = "-raft-heartbeat-timeout=4s";
+
+/// Like [`FAILOVER_FLAG`], for nodes that are not part of a [`TestCluster`]. Also keeps heartbeats frequent.
+pub const FAILOVER_FLAGS: [&str; 2] = [FAILOVER_FLAG, "-raft-commit-timeout=100ms"];
 
 /// Flags for a node whose join the test expects to be rejected. A single attempt is not enough, because it may time out
 /// before the rejection arrives.

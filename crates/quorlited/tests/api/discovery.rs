@@ -4,12 +4,17 @@ mod name_server;
 mod stores;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
+use crate::cluster::FAILOVER_FLAGS;
 use crate::peer_authentication::write_users_file;
 use crate::server::{Addresses, TestServer, temp_data_dir};
 use launcher::free_port;
 use name_server::NameServer;
 use stores::FakeKvStore;
+
+/// How long a node may take to become ready. Discovery and elections may each need several rounds.
+const READY_TIMEOUT: Duration = Duration::from_secs(100);
 
 /// The directory, addresses and arguments of a node, so that it can be restarted.
 struct Machine {
@@ -41,7 +46,8 @@ impl Machine {
 async fn wait_for_cluster(nodes: &[TestServer]) -> String {
     let mut ids = Vec::new();
     for node in nodes {
-        node.wait_ready().await;
+        node.wait_for_with_timeout("/readyz", READY_TIMEOUT, |response| response.status == 200)
+            .await;
         node.wait_for("/status?key=store.nodes", |response| {
             response
                 .json()
@@ -58,7 +64,11 @@ async fn wait_for_cluster(nodes: &[TestServer]) -> String {
 
 /// Starts three nodes concurrently, restarts one, restarts all three, and then adds a fourth. `grow` is called before
 /// the fourth node starts, to make that node discoverable (e.g. by adding a DNS record).
-async fn run_cluster_lifecycle(machines: [Machine; 4], grow: impl FnOnce()) {
+async fn run_cluster_lifecycle(mut machines: [Machine; 4], grow: impl FnOnce()) {
+    // An unplanned election would fail the write or the read below.
+    for machine in &mut machines {
+        machine.args.extend(FAILOVER_FLAGS.map(str::to_owned));
+    }
     let [first, second, third, fourth] = &machines;
     let mut nodes = Vec::from([first, second, third].map(Machine::start));
     let id = wait_for_cluster(&nodes).await;

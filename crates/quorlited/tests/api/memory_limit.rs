@@ -129,6 +129,8 @@ async fn query_and_write_results_that_do_not_fit_fail_with_an_error() {
     let returning = "INSERT INTO t VALUES(zeroblob(1000000)) RETURNING a";
     for (target, body) in [
         ("/db/query", json!(["SELECT hex(zeroblob(20000000))"])),
+        // Escaping the value takes almost a second of CPU time in a debug build, on a thread with a lowered priority.
+        // On a busy machine, that can exceed the default timeout for a live query's first result.
         ("/db/subscribe?timeout=10m", json!([escaped])),
         ("/v2/pipeline", pipeline),
         ("/db/execute?stored_values&pretty", json!([returning])),

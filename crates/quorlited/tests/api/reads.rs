@@ -91,6 +91,15 @@ const MANY_LONG_QUERIES_COUNT: usize = 200;
 /// achieves tens of milliseconds. Without time slicing, writes would take seconds.
 const WRITE_P99_MAX: Duration = Duration::from_secs(3);
 
+/// Returns the CPU time that the server has used so far, in user and kernel mode.
+fn read_cpu_time(server: &TestServer) -> Duration {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.process_id())).unwrap();
+    // Fields 14 and 15 of proc_pid_stat(5) count ticks of 10 ms. Field 3 follows the parenthesized command name.
+    let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
+    let ticks: u64 = fields.skip(11).take(2).map(|field| field.parse::<u64>().unwrap()).sum();
+    Duration::from_millis(10 * ticks)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_and_short_reads_proceed_during_many_long_queries() {
     const WRITES: usize = 100;
@@ -108,9 +117,15 @@ async fn writes_and_short_reads_proceed_during_many_long_queries() {
         .await;
     let mut times = Vec::new();
     for count in 1..=WRITES {
-        let started = Instant::now();
+        let (started, cpu_time_before) = (Instant::now(), read_cpu_time(&server));
         let written = server.post_text("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
-        times.push(started.elapsed());
+        // The long queries keep at least one CPU busy, so the server's CPU time advances more slowly than real time
+        // only while other processes prevent the server from running. Do not count that time as latency.
+        times.push(
+            started
+                .elapsed()
+                .min(read_cpu_time(&server).saturating_sub(cpu_time_before)),
+        );
         assert!(written.contains("rows_affected"), "{written}");
         if count % 10 == 0 {
             // The SQL text is new each time, so the server does not yet know that the query is fast. The query

@@ -172,7 +172,17 @@ impl TestServer {
     /// Sends GET requests for `target` until a response satisfies `predicate`, and returns that response. Panics after
     /// [`TEST_TIMEOUT`].
     pub async fn wait_for(&self, target: &str, predicate: impl Fn(&TestResponse) -> bool) -> TestResponse {
-        let deadline = Instant::now() + TEST_TIMEOUT;
+        self.wait_for_with_timeout(target, TEST_TIMEOUT, predicate).await
+    }
+
+    /// Like [`Self::wait_for`], but panics after `timeout`.
+    pub async fn wait_for_with_timeout(
+        &self,
+        target: &str,
+        timeout: Duration,
+        predicate: impl Fn(&TestResponse) -> bool,
+    ) -> TestResponse {
+        let deadline = Instant::now() + timeout;
         let mut ticker = tokio::time::interval(POLL_INTERVAL);
         let mut last = None;
         while Instant::now() < deadline {
