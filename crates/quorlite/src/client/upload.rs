@@ -78,32 +78,18 @@ impl Upload {
         counter.reset();
         let file = File::open(path).map_err(ClientError::file(path))?;
         let suffix = (!suffix.is_empty()).then(|| Ok(Bytes::from_static(suffix.as_bytes())));
-        let chunks = FileChunks { file, counter }.chain(suffix);
+        let chunks = std::iter::from_fn(move || read_chunk(&file, &counter).transpose()).chain(suffix);
         let frames = chunks.map(|chunk: io::Result<Bytes>| chunk.map(Frame::data));
         Ok(reqwest::Body::wrap(StreamBody::new(stream::iter(frames))))
     }
 }
 
-/// Reads a file in chunks.
-struct FileChunks {
-    file: File,
-    counter: Arc<ProgressCounter>,
-}
-
-impl Iterator for FileChunks {
-    type Item = io::Result<Bytes>;
-
-    fn next(&mut self) -> Option<io::Result<Bytes>> {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        match (&mut self.file).take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
-            Ok(0) => None,
-            Ok(count) => {
-                self.counter.add(count as u64);
-                Some(Ok(chunk.into()))
-            }
-            Err(error) => Some(Err(error)),
-        }
-    }
+/// Reads the next chunk of `file`, and adds its length to `counter`. Returns `None` at the end of the file.
+fn read_chunk(file: &File, counter: &ProgressCounter) -> io::Result<Option<Bytes>> {
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+    let count = file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
+    counter.add(count as u64);
+    Ok((count > 0).then(|| Bytes::from(chunk)))
 }
 
 /// Refresh interval of the [`ProgressBar`].
@@ -184,18 +170,15 @@ impl ProgressCounter {
 
 /// A progress bar on stderr, shown only if stderr is a terminal. Dropping it clears the line.
 pub struct ProgressBar {
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    /// The channel that stops the drawing thread, and that thread.
+    drawing: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl ProgressBar {
     /// Displays `counter` until the returned value is dropped.
     pub fn show(counter: &Arc<ProgressCounter>) -> ProgressBar {
         if !io::stderr().is_terminal() {
-            return ProgressBar {
-                stop: None,
-                thread: None,
-            };
+            return ProgressBar { drawing: None };
         }
         let counter = Arc::clone(counter);
         let (stop, stopped) = mpsc::channel();
@@ -207,17 +190,16 @@ impl ProgressBar {
             let _ = write!(io::stderr(), "\r\x1b[K");
         });
         ProgressBar {
-            stop: Some(stop),
-            thread: Some(thread),
+            drawing: Some((stop, thread)),
         }
     }
 }
 
 impl Drop for ProgressBar {
     fn drop(&mut self) {
-        // Dropping the sender stops the thread.
-        self.stop = None;
-        if let Some(thread) = self.thread.take() {
+        if let Some((stop, thread)) = self.drawing.take() {
+            // Dropping the sender stops the thread.
+            drop(stop);
             // Ignore a panic in the thread. The thread only prints, so there is nothing to clean up.
             let _ = thread.join();
         }
