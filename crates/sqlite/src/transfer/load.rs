@@ -54,6 +54,13 @@ const SELECT_INTERNAL_REFERENCE: &str = "SELECT s.name FROM sqlite_schema AS s, 
                               WHERE s.type='table' AND f.\"table\" LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                               AND s.name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' LIMIT 1";
 
+/// Query for a schema row that SQLite accepts but would never write, e.g. one with the type `TABLE` or with a BLOB as
+/// its name. Such a row would hide its object from every query that searches the schema. `printf` returns its argument
+/// unchanged only if that is text without a NUL character.
+const SELECT_MALFORMED_SCHEMA_ROW: &str = "SELECT printf('%s', name) FROM sqlite_schema \
+     WHERE (type IN ('table', 'index', 'view', 'trigger')) IS NOT TRUE OR name IS NOT printf('%s', name) \
+     OR tbl_name IS NOT printf('%s', tbl_name) OR sql <> printf('%s', sql) LIMIT 1";
+
 /// Repair instructions that are appended to the error message for a corrupt file.
 const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes; if that fails, run `sqlite3 FILE .recover | sqlite3 \
      NEW_FILE` to salvage the readable data";
@@ -184,6 +191,11 @@ pub fn validate(
             "a virtual table in the loaded database is inconsistent; to repair a full-text index, run INSERT INTO \
              t(t) VALUES('rebuild'), where t is the name of the table"
         );
+    }
+    if let Some(name) = query_text(&connection, SELECT_MALFORMED_SCHEMA_ROW)? {
+        return Err(Error::InvalidDatabase(format!(
+            "the sqlite_schema row for {name} is malformed; correct its type, name, tbl_name and sql columns"
+        )));
     }
     if let Some(table) = query_text(&connection, SELECT_INTERNAL_REFERENCE)? {
         return Err(Error::InvalidDatabase(format!(

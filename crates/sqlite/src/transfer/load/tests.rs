@@ -252,6 +252,31 @@ fn foreign_key_to_internal_table_is_rejected() {
     );
 }
 
+/// Each of these rows would hide the table from the check for foreign keys to internal tables, or from a dump.
+#[test]
+fn malformed_schema_row_is_rejected() {
+    let mut fixture = Fixture::new();
+    for change in [
+        "type='TABLE'",
+        "type=CAST(type AS BLOB)",
+        "type=type||char(0)",
+        "name=CAST(name AS BLOB)",
+        "name=name||char(0)",
+        "tbl_name=CAST(tbl_name AS BLOB)",
+        "sql=CAST(sql AS BLOB)",
+    ] {
+        let file = fixture.make_file(&format!(
+            "CREATE TABLE t(a REFERENCES sqlite_quorlite_keys(x)); PRAGMA writable_schema=ON; \
+             UPDATE sqlite_schema SET {change}"
+        ));
+        let reason = fixture.expect_rejection(&file);
+        assert!(reason.contains("row for t is malformed"), "{change}: {reason}");
+    }
+    // An empty name is valid, and so is an automatic index, which has no SQL.
+    let file = fixture.make_file("CREATE TABLE \"\"(a UNIQUE)");
+    fixture.load_and_switch(&file).unwrap();
+}
+
 #[test]
 fn row_with_maximum_rowid_is_rejected() {
     let mut fixture = Fixture::new();
