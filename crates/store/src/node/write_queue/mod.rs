@@ -39,6 +39,7 @@ use memory::{Reservation, Share};
 use parking_lot::Mutex;
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};
+use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
@@ -54,6 +55,9 @@ const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Maximum number of requests in the queue. The node can apply this many small writes in about 200 ms.
 const REQUESTS_MAX: usize = 16 * 1024;
+
+/// Approximate size of a task that waits for the write lock.
+const WAITING_TASK_BYTES: usize = 2048;
 
 const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; try again later");
 
@@ -340,14 +344,19 @@ impl Node {
             return Box::pin(self.submit_after_lock(command, options, deadline, None)).await;
         }
         // This write must keep waiting if its client disconnects, so it needs its own task and its own memory.
-        let memory = match self.inner.write_queue.reserve(command_size(&command)) {
+        let bytes = command_size(&command).max(WAITING_TASK_BYTES);
+        let memory = match self.inner.write_queue.reserve(bytes) {
             Ok(memory) => Some(memory),
             Err(error) => return (Err(error), command),
         };
-        let (node, detached) = (self.clone(), Arc::clone(&command));
-        let joined =
-            tokio::spawn(async move { node.submit_after_lock(detached, options, deadline, memory).await }).await;
-        joined.unwrap_or_else(|error| (Err(Error::Stopped(error.to_string())), command))
+        let node = self.clone();
+        let task = tokio::spawn(async move { node.submit_after_lock(command, options, deadline, memory).await });
+        match task.await.map_err(JoinError::try_into_panic) {
+            Ok(completion) => completion,
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down, and is about to drop this future too.
+            Err(Err(_canceled)) => std::future::pending().await,
+        }
     }
 
     /// Waits until no transaction holds the write lock, and then submits the command. The write can be listed and
