@@ -409,8 +409,9 @@ impl Supervisor<'_> {
     fn catch_up(&self, mut copy: LocalCopy) -> Result<LocalCopy, Error> {
         loop {
             match copy.fetch_commits(&self.cluster) {
-                Ok(true) | Err(CopyError::Cluster(ClusterError::Unknown(_))) => {}
+                Ok(true) => {}
                 Ok(false) => break,
+                Err(CopyError::Cluster(ClusterError::Unknown(_))) => std::thread::sleep(POLL_INTERVAL),
                 Err(CopyError::Stale) if self.is_cluster_behind(self.app, copy.last_row())? => {
                     return Err(Error::Precondition(CLUSTER_BEHIND_MESSAGE.to_owned()));
                 }
