@@ -18,7 +18,7 @@ use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use rustix::io::{FdFlags, fcntl_setfd};
@@ -27,6 +27,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::log_message;
 use crate::kernel::{SeccompListener, install_filter, receive_descriptor, send_descriptor, take_inherited_descriptor};
+
+#[cfg(test)]
+mod tests;
 
 /// The internal flag that makes `quorlite run` act as the guard process.
 pub const GUARD_FLAG: &str = "--guard";
@@ -118,6 +121,41 @@ impl Guard {
         let mut status = [0; 4];
         (&self.socket).read_exact(&mut status)?;
         Ok(ExitStatus::from_raw(i32::from_le_bytes(status)))
+    }
+}
+
+/// Whether the application must be suspended. Heartbeats begin before the application starts, so they can time out
+/// while there is no process to suspend yet.
+#[derive(Default)]
+pub struct SuspensionState {
+    is_suspended: bool,
+    /// `None` until the application has been started.
+    guard: Option<Arc<Guard>>,
+}
+
+impl SuspensionState {
+    /// Starts the application, and suspends it immediately if a suspension is already in effect.
+    pub fn start_application(&mut self, guard: Arc<Guard>) {
+        guard.send(GuardCommand::Start);
+        self.guard = Some(guard);
+        if self.is_suspended {
+            self.set_suspended(true);
+        }
+    }
+
+    /// Returns whether a suspension is in effect.
+    pub fn is_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    /// Suspends or resumes the application. If the application has not been started, only records the new state.
+    pub fn set_suspended(&mut self, is_suspended: bool) {
+        self.is_suspended = is_suspended;
+        match &self.guard {
+            Some(guard) if is_suspended => guard.send(GuardCommand::Suspend),
+            Some(guard) => guard.send(GuardCommand::Resume),
+            None => {}
+        }
     }
 }
 

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::NodePool;
@@ -38,7 +38,7 @@ use crate::Error;
 use crate::cluster::{ClusterClient, ClusterError, integer_column, log_message};
 use crate::copy::{CopyError, LocalCopy, first_log_key};
 use crate::forward::Forwarder;
-use crate::guard::{Guard, GuardCommand};
+use crate::guard::{Guard, GuardCommand, SuspensionState};
 use crate::local::{Baseline, SavedState, StateDir};
 use crate::manifest::{DataDir, Manifest};
 use crate::owner::{Application, OwnerError, read_application, register_application, take_over};
@@ -370,12 +370,12 @@ impl Supervisor<'_> {
         events: &Sender<SupervisorEvent>,
         received: &Receiver<SupervisorEvent>,
     ) -> Result<NextStep, Error> {
-        let guard = Arc::new(OnceLock::new());
+        let suspension = Arc::new(Mutex::new(SuspensionState::default()));
         let heartbeat = Heartbeat {
             cluster: ClusterClient::new(self.nodes)?.with_timeout(HEARTBEAT_INTERVAL * 4 / 5),
             app: self.app,
             epoch: self.epoch,
-            guard: Arc::clone(&guard),
+            suspension: Arc::clone(&suspension),
             events: events.clone(),
         };
         // Start heartbeats first, because catching up and copying files can take longer than the lease.
@@ -399,10 +399,12 @@ impl Supervisor<'_> {
         let (waiting, ended) = (Arc::clone(&started), events.clone());
         std::thread::spawn(move || ended.send(SupervisorEvent::Exited(waiting.wait())));
         self.is_running.store(true, Ordering::SeqCst);
-        started.send(GuardCommand::Start);
+        suspension
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .start_application(Arc::clone(&started));
         log_message(&format!("{} is running {}", machine_name(), self.options.name));
-        let guard = guard.get_or_init(|| started);
-        self.supervise_application(guard, &replicator, received)
+        self.supervise_application(&started, &replicator, received)
     }
 
     /// Applies the remaining log rows to the copy, up to and including the row that this machine's takeover inserted.
@@ -644,7 +646,7 @@ struct Heartbeat {
     cluster: ClusterClient,
     app: i64,
     epoch: i64,
-    guard: Arc<OnceLock<Arc<Guard>>>,
+    suspension: Arc<Mutex<SuspensionState>>,
     events: Sender<SupervisorEvent>,
 }
 
@@ -659,13 +661,8 @@ impl Heartbeat {
             "UPDATE quorlite_run_app SET beat=beat WHERE id=? AND epoch=? AND successor IS NOT NULL",
         ]
         .map(|sql| json!([sql, self.app, self.epoch]));
-        let command = |command| {
-            if let Some(guard) = self.guard.get() {
-                guard.send(command);
-            }
-        };
+        let suspension = || self.suspension.lock().unwrap_or_else(PoisonError::into_inner);
         let mut last_success = Instant::now();
-        let mut is_suspended = false;
         loop {
             let started = Instant::now();
             match self.cluster.execute(&statement) {
@@ -676,10 +673,9 @@ impl Heartbeat {
                     if results[1]["rows_affected"] == 1 {
                         let _ = self.events.send(SupervisorEvent::MoveRequested);
                     }
-                    if is_suspended {
+                    if suspension().is_suspended() {
                         log_message("the cluster is reachable again; resuming the application");
-                        command(GuardCommand::Resume);
-                        is_suspended = false;
+                        suspension().set_suspended(false);
                     }
                     std::thread::sleep(HEARTBEAT_INTERVAL.saturating_sub(started.elapsed()));
                     continue;
@@ -690,10 +686,9 @@ impl Heartbeat {
                 }
                 Err(_) => {}
             }
-            if !is_suspended && last_success.elapsed() >= HEARTBEAT_TIMEOUT {
+            if !suspension().is_suspended() && last_success.elapsed() >= HEARTBEAT_TIMEOUT {
                 log_message("the cluster is unreachable; suspending the application until the connection is restored");
-                command(GuardCommand::Suspend);
-                is_suspended = true;
+                suspension().set_suspended(true);
             }
             std::thread::sleep(Duration::from_millis(20));
         }
