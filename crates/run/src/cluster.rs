@@ -25,9 +25,14 @@ pub enum ClusterError {
     /// There was no conclusive response, so a write may or may not have been applied.
     #[error("no response from the cluster: {0}")]
     Unknown(String),
-    /// A statement failed and nothing was changed, or the data in the cluster is missing or corrupt.
+    /// A statement failed and nothing was changed, or the data in the cluster is missing or corrupt. See also
+    /// [`ClusterError::NotNullViolation`].
     #[error("{0}")]
     Rejected(String),
+    /// A statement violated a NOT NULL constraint, and nothing was changed. Statements do this on purpose to fail their
+    /// transaction if a precondition does not hold, e.g. because another machine has taken over.
+    #[error("{0}")]
+    NotNullViolation(String),
     /// Retrying will not help: the server responded with HTTP 401, 403 or 404, or the client could not be created.
     #[error("{0}")]
     Denied(String),
@@ -139,9 +144,12 @@ impl ClusterClient {
                 "the response contains no results: {response}"
             )));
         };
-        let error = results.iter().find_map(|result| result["error"].as_str());
+        let error = results
+            .iter()
+            .find_map(|result| Some((result["error"].as_str()?, result["sqlite_code"].as_str())));
         match error {
-            Some(error) => Err(ClusterError::Rejected(error.to_owned())),
+            Some((error, Some("SQLITE_CONSTRAINT_NOTNULL"))) => Err(ClusterError::NotNullViolation(error.to_owned())),
+            Some((error, _)) => Err(ClusterError::Rejected(error.to_owned())),
             None => Ok(results),
         }
     }

@@ -163,8 +163,8 @@ pub fn read_application(cluster: &ClusterClient, id: i64) -> Result<Application,
 ///
 /// # Errors
 ///
-/// Returns [`ClusterError::Rejected`] if another machine took over first, or if the current owner has sent another
-/// heartbeat.
+/// Returns [`ClusterError::NotNullViolation`] if another machine took over first, or if the current owner has sent
+/// another heartbeat.
 pub fn take_over(cluster: &ClusterClient, seen: &Application, epoch: i64, owner: &Value) -> Result<(), ClusterError> {
     let id = seen.id;
     let statements = [
@@ -658,7 +658,7 @@ pub fn execute_until_accepted(cluster: &ClusterClient, statements: &[JsonStateme
     loop {
         match with_retry(|| cluster.execute(statements)) {
             Ok(_) => return Ok(()),
-            Err(ClusterError::Rejected(reason)) if reason.contains("NOT NULL") => return Err(OwnerError::TakenOver),
+            Err(ClusterError::NotNullViolation(_)) => return Err(OwnerError::TakenOver),
             Err(failure) if !is_logged => {
                 log_message(&format!("the cluster rejected a write; retrying: {failure}"));
                 is_logged = true;

@@ -15,9 +15,11 @@ use rusqlite::types::{Value as SqlValue, ValueRef};
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Value, json};
 
-use super::{Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
+use super::{
+    Owner, OwnerError, compact_if_due, execute_until_accepted, read_application, register_application, take_over,
+};
 use crate::cluster::{ClusterClient, ClusterError};
-use crate::copy::LocalCopy;
+use crate::copy::{LocalCopy, first_log_key};
 use crate::files::FileReconciler;
 use crate::manifest::{DataDir, Manifest, STATE_DIR};
 use crate::tracker::Tracker;
@@ -53,7 +55,13 @@ impl FakeCluster {
         for statement in statements.as_array().unwrap() {
             match run_statement(&transaction, is_write, statement) {
                 Ok(result) => results.push(result),
-                Err(error) => return json!({"results": [{"error": error.to_string()}]}),
+                Err(error) => {
+                    let code = match error.sqlite_error().map(|error| error.extended_code) {
+                        Some(rusqlite::ffi::SQLITE_CONSTRAINT_NOTNULL) => "SQLITE_CONSTRAINT_NOTNULL",
+                        _ => "SQLITE_ERROR",
+                    };
+                    return json!({"results": [{"error": error.to_string(), "sqlite_code": code}]});
+                }
             }
         }
         transaction.commit().unwrap();
@@ -324,6 +332,32 @@ fn commit_fails_when_the_cluster_has_lost_commits() {
     server.lock().unwrap().connection.execute_batch(restore).unwrap();
     let (_, stored) = commit_random_change(&owner, &mut rng);
     assert!(matches!(stored, Err(OwnerError::CommitsLost)), "{stored:?}");
+}
+
+#[test]
+fn takeover_is_detected_by_result_code_and_not_by_message() {
+    let server = Arc::new(Mutex::new(FakeCluster {
+        connection: Connection::open_in_memory().unwrap(),
+        rng: Rng(1),
+        delayed: Vec::new(),
+        is_faulty: false,
+    }));
+    let cluster = ClusterClient::new(&make_node_pool(start_http_server(&server))).unwrap();
+    let create = json!(["CREATE TABLE t(a CHECK(a IS NOT NULL AND a > 1))"]);
+    cluster.execute(&[create]).unwrap();
+    // `total_changes()` also counts rolled-back rows, so only the first attempt violates the CHECK constraint. The
+    // error message quotes the constraint, and therefore contains "NOT NULL".
+    let statements = [
+        json!(["INSERT INTO t VALUES(2)"]),
+        json!(["INSERT INTO t VALUES(total_changes())"]),
+    ];
+    execute_until_accepted(&cluster, &statements).unwrap();
+
+    let app = register_application(&cluster, "a").unwrap();
+    let former_epoch = 7;
+    let fencing = json!([super::COMPACTION_FENCING_SQL, former_epoch, first_log_key(app), app]);
+    let result = execute_until_accepted(&cluster, &[fencing]);
+    assert!(matches!(result, Err(OwnerError::TakenOver)), "{result:?}");
 }
 
 /// A database's first commit is stored by comparing all of its pages, and later commits by recording page writes. A
