@@ -9,6 +9,9 @@ use sql::{TokenKind, lex};
 use crate::client::{ApiClient, RequestTimeout};
 use crate::shell::query::query_rows;
 
+#[cfg(test)]
+mod tests;
+
 /// How long table and column names are cached. The cache must expire, because other clients can change the schema.
 const SCHEMA_CACHE_TTL: Duration = Duration::from_secs(10);
 
@@ -68,15 +71,18 @@ impl SchemaCache {
     }
 
     /// Returns the cached table and column names, and fetches them first if the cache is empty or has expired. The
-    /// result is empty if the query fails or the server does not respond within a second.
+    /// result is empty if the query fails or the server does not respond within a second. A failure is not cached.
     pub fn load_names(&self) -> Rc<SchemaNames> {
         if let Some((fetched_at, names)) = &*self.cached.borrow()
             && fetched_at.elapsed() < SCHEMA_CACHE_TTL
         {
             return Rc::clone(names);
         }
+        let Ok(rows) = query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None) else {
+            return Rc::default();
+        };
         let mut names = SchemaNames::default();
-        for mut row in query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None).unwrap_or_default() {
+        for mut row in rows {
             let column = row.pop().unwrap_or_default();
             let table = row.pop().unwrap_or_default();
             match names.0.last_mut() {
