@@ -48,6 +48,8 @@ mod tests;
 const SQLITE_MAGIC_PREFIX: &[u8] = b"SQLite format";
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 const DATABASE_HEADER_BYTES: usize = 100;
+/// Offset of the text encoding in the database header: 1 for UTF-8, 2 or 3 for UTF-16, or 0 if it is not set yet.
+const TEXT_ENCODING_OFFSET: usize = 56;
 
 /// Query for a user table with a foreign key that references an internal table.
 const SELECT_INTERNAL_REFERENCE: &str = "SELECT s.name FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
@@ -60,6 +62,27 @@ const SELECT_INTERNAL_REFERENCE: &str = "SELECT s.name FROM sqlite_schema AS s, 
 const SELECT_MALFORMED_SCHEMA_ROW: &str = "SELECT printf('%s', name) FROM sqlite_schema \
      WHERE (type IN ('table', 'index', 'view', 'trigger')) IS NOT TRUE OR name IS NOT printf('%s', name) \
      OR tbl_name IS NOT printf('%s', tbl_name) OR sql <> printf('%s', sql) LIMIT 1";
+
+/// Query for a schema row that would make `adopt` corrupt the file, or add a schema that SQLite cannot read. The
+/// conditions match, in order:
+///
+/// * An automatic index whose name does not match its table, or another index with such a name. It could be dropped
+///   along with an internal table, or collide with the index of one.
+/// * An internal object that has a root page but no b-tree. Dropping it would free another table's pages.
+/// * A name that is used twice. SQLite uses only one of the rows, and does not check the root page of the other.
+/// * A rowid so large that later rows could get random rowids. SQLite reads the schema in rowid order.
+const SELECT_INCONSISTENT_SCHEMA_ROW: &str = "SELECT name FROM sqlite_schema \
+     WHERE iif(ifnull(sql, '')='', \
+       type<>'index' OR lower(rtrim(name, '0123456789'))<>lower('sqlite_autoindex_' || tbl_name || '_'), \
+       name LIKE 'sqlite\\_autoindex\\_%' ESCAPE '\\') \
+     OR ((name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\') \
+       AND rootpage>0 AND type<>'index' AND sql NOT LIKE 'CREATE TABLE%') \
+     OR rowid IN (SELECT max(rowid) FROM sqlite_schema GROUP BY lower(name), type='trigger' HAVING count(*)>1) \
+     OR rowid>1<<62 LIMIT 1";
+
+/// Query for an object that would hide one of the table-valued functions that the writer and snapshots depend on.
+const SELECT_RESERVED_NAME: &str = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND lower(name) IN \
+     ('pragma_foreign_key_list', 'pragma_table_list', 'pragma_table_xinfo', 'sqlite_dbpage') LIMIT 1";
 
 /// Repair instructions that are appended to the error message for a corrupt file.
 const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes; if that fails, run `sqlite3 FILE .recover | sqlite3 \
@@ -192,11 +215,7 @@ pub fn validate(
              t(t) VALUES('rebuild'), where t is the name of the table"
         );
     }
-    if let Some(name) = query_text(&connection, SELECT_MALFORMED_SCHEMA_ROW)? {
-        return Err(Error::InvalidDatabase(format!(
-            "the sqlite_schema row for {name} is malformed; correct its type, name, tbl_name and sql columns"
-        )));
-    }
+    check_schema_rows(&connection)?;
     if let Some(table) = query_text(&connection, SELECT_INTERNAL_REFERENCE)? {
         return Err(Error::InvalidDatabase(format!(
             "a foreign key of table {table} refers to sqlite_quorlite"
@@ -221,6 +240,23 @@ pub fn validate(
                 i64::MAX
             )));
         }
+    }
+    Ok(())
+}
+
+/// Rejects the rows of `sqlite_schema` that pass SQLite's integrity check but would stop a replica.
+fn check_schema_rows(connection: &Connection) -> Result<(), Error> {
+    for query in [SELECT_MALFORMED_SCHEMA_ROW, SELECT_INCONSISTENT_SCHEMA_ROW] {
+        if let Some(name) = query_text(connection, query)? {
+            return Err(Error::InvalidDatabase(format!(
+                "the sqlite_schema row for {name} is malformed; correct the row, or load a SQL dump of the file"
+            )));
+        }
+    }
+    if let Some(name) = query_text(connection, SELECT_RESERVED_NAME)? {
+        return Err(Error::InvalidDatabase(format!(
+            "the name {name} is reserved; rename or drop that table or view"
+        )));
     }
     Ok(())
 }
@@ -360,6 +396,11 @@ fn check_header(path: &Path) -> Result<(), Error> {
     {
         return Err(Error::InvalidDatabase(
             "its file format is newer than this SQLite version supports".to_owned(),
+        ));
+    }
+    if wal::read_u32_be(&header, TEXT_ENCODING_OFFSET) > 3 {
+        return Err(Error::InvalidDatabase(
+            "its text encoding is neither UTF-8 nor UTF-16".to_owned(),
         ));
     }
     Ok(())

@@ -240,6 +240,12 @@ fn invalid_header_is_rejected_with_a_reason() {
     let mut no_page_size = fixture.make_file(SETUP_SQL);
     no_page_size[16..18].fill(7);
     assert_eq!(fixture.expect_rejection(&no_page_size), "file is not a database");
+    let mut unknown_encoding = fixture.make_file(SETUP_SQL);
+    unknown_encoding[59] = 4;
+    assert_eq!(
+        fixture.expect_rejection(&unknown_encoding),
+        "its text encoding is neither UTF-8 nor UTF-16"
+    );
 }
 
 #[test]
@@ -275,6 +281,48 @@ fn malformed_schema_row_is_rejected() {
     // An empty name is valid, and so is an automatic index, which has no SQL.
     let file = fixture.make_file("CREATE TABLE \"\"(a UNIQUE)");
     fixture.load_and_switch(&file).unwrap();
+}
+
+/// Each of these files passes SQLite's integrity check, but would stop every node during the load or at a later write.
+#[test]
+fn inconsistent_schema_row_is_rejected() {
+    let mut fixture = Fixture::new();
+    for change in [
+        "CREATE INDEX sqlite_autoindex_sqlite_quorlite_keys_1 ON t(a)",
+        "UPDATE sqlite_schema SET tbl_name='sqlite_quorlite' WHERE type='index'",
+        "INSERT INTO sqlite_schema VALUES('trigger', 'sqlite_quorlite_g', 't', 2,
+           'CREATE TRIGGER sqlite_quorlite_g BEFORE INSERT ON t BEGIN SELECT 1; END')",
+        "INSERT INTO sqlite_schema VALUES('table', 'sqlite_quorlite_v', 'sqlite_quorlite_v', 2,
+           'CREATE VIRTUAL TABLE sqlite_quorlite_v USING missing')",
+        "CREATE TABLE sqlite_quorlite(a); INSERT INTO sqlite_schema VALUES('table', 'sqlite_quorlite',
+           'sqlite_quorlite', 2, 'CREATE TABLE IF NOT EXISTS sqlite_quorlite(a)')",
+        "UPDATE sqlite_schema SET rowid=9223372036854775807 WHERE type='index'",
+    ] {
+        let file = fixture.make_file(&format!(
+            "CREATE TABLE t(a UNIQUE); PRAGMA writable_schema=ON; {change}"
+        ));
+        let reason = fixture.expect_rejection(&file);
+        assert!(reason.contains("is malformed; correct the row"), "{change}: {reason}");
+    }
+    // A renamed table's automatic index is valid, and so is a trigger with the same name as a table.
+    let file = fixture.make_file(
+        "CREATE TABLE t(a UNIQUE); ALTER TABLE t RENAME TO Zoë_1;
+         CREATE TRIGGER Zoë_1 AFTER INSERT ON Zoë_1 BEGIN SELECT 1; END",
+    );
+    fixture.load_and_switch(&file).unwrap();
+}
+
+#[test]
+fn table_that_hides_a_table_valued_function_is_rejected() {
+    let mut fixture = Fixture::new();
+    for sql in [
+        "CREATE VIRTUAL TABLE Pragma_Foreign_Key_List USING fts5(\"table\")",
+        "PRAGMA writable_schema=ON; CREATE TABLE sqlite_dbpage(pgno, data)",
+    ] {
+        let file = fixture.make_file(sql);
+        let reason = fixture.expect_rejection(&file);
+        assert!(reason.contains("is reserved"), "{sql}: {reason}");
+    }
 }
 
 #[test]
