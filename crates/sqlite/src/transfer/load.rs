@@ -216,6 +216,11 @@ pub fn validate(
         );
     }
     check_schema_rows(&connection)?;
+    if checked.skip_reason.is_some()
+        && let Some(problem) = find_page_allocation_problem(&connection).map_err(classify_error)?
+    {
+        return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
+    }
     if let Some(table) = query_text(&connection, SELECT_INTERNAL_REFERENCE)? {
         return Err(Error::InvalidDatabase(format!(
             "a foreign key of table {table} refers to sqlite_quorlite"
@@ -259,6 +264,45 @@ fn check_schema_rows(connection: &Connection) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// Checks the freelist, and that no page is used twice. SQLite does neither when it has to check one table at a time,
+/// and `adopt` would then allocate pages that are missing or in use.
+fn find_page_allocation_problem(connection: &Connection) -> rusqlite::Result<Option<String>> {
+    // SQLite checks the freelist along with this table, so the loop below can rely on its structure.
+    let result: String = connection.query_row("PRAGMA quick_check(sqlite_schema)", [], |row| row.get(0))?;
+    if result != "ok" {
+        return Ok(Some(result));
+    }
+    let page_count: u32 = connection.query_row("PRAGMA page_count", [], |row| row.get(0))?;
+    let mut is_used = vec![false; page_count as usize + 1];
+    let mut mark_used = |page: u32| match is_used.get_mut(page as usize).map(|used| std::mem::replace(used, true)) {
+        Some(false) => None,
+        Some(true) | None => Some(format!("page {page} is used twice or does not exist")),
+    };
+    let read_page = |page: u32| -> rusqlite::Result<Vec<u8>> {
+        connection.query_row("SELECT data FROM sqlite_dbpage WHERE pgno=?1", [page], |row| row.get(0))
+    };
+    let mut trunk = wal::read_u32_be(&read_page(1)?, strip::FREELIST_OFFSET);
+    while trunk != 0 {
+        // A trunk page contains the number of the next trunk page, a count of free pages, and their numbers.
+        let data = read_page(trunk)?;
+        let numbers = data.chunks(4).map(|number| wal::read_u32_be(number, 0));
+        let free_pages = numbers.skip(2).take(wal::read_u32_be(&data, 4) as usize);
+        if let Some(problem) = free_pages.chain([trunk]).find_map(&mut mark_used) {
+            return Ok(Some(problem));
+        }
+        trunk = wal::read_u32_be(&data, 0);
+    }
+    // The `temp` qualifier selects the built-in `dbstat`, even if the file has a table with that name.
+    let mut statement = connection.prepare("SELECT pageno FROM temp.dbstat")?;
+    let mut rows = statement.query([])?;
+    while let Some(row) = rows.next()? {
+        if let Some(problem) = mark_used(row.get(0)?) {
+            return Ok(Some(problem));
+        }
+    }
+    Ok(None)
 }
 
 /// Opens a file to be loaded, and rejects it if its schema is too large. SQLite parses the whole schema when it opens a

@@ -49,7 +49,7 @@ const SELECT_B_TREES: &str = "SELECT name FROM sqlite_schema WHERE rootpage>0 AN
 const SELECT_B_TREE_PAGES: &str = "SELECT pageno FROM dbstat WHERE name=?1";
 
 /// Offset of the first freelist trunk page number in the database header. The number is 0 if the freelist is empty.
-const FREELIST_OFFSET: usize = 32;
+pub(super) const FREELIST_OFFSET: usize = 32;
 
 /// SQL condition that matches the schema rows of Quorlite's internal objects, and of any index or trigger defined on an
 /// internal table, regardless of who created them.

@@ -223,6 +223,29 @@ fn corruption_is_detected_before_anything_is_replaced() {
     assert_eq!(fixture.generations.current().number(), before);
 }
 
+/// An unknown tokenizer makes SQLite's check of the whole file fail, so the tables are checked one at a time.
+#[test]
+fn unknown_tokenizer_does_not_hide_a_corrupt_freelist() {
+    let mut fixture = Fixture::new();
+    let intact = fixture.make_file(
+        "PRAGMA page_size=4096; CREATE TABLE t(a); CREATE VIRTUAL TABLE f USING fts4(x, tokenize=porter);
+         CREATE TABLE dropped(a UNIQUE); DROP TABLE dropped;
+         PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql=replace(sql, 'porter', 'custom')",
+    );
+    let trunk_offset = (usize::from(intact[35]) - 1) * 4096;
+    // Point the freelist's first trunk page beyond the file, or its first leaf page at the root of table t.
+    for (offset, page, expected) in [
+        (35, 200, "invalid page number 200"),
+        (trunk_offset + 11, 2, "page 2 is used twice"),
+    ] {
+        let mut file = intact.clone();
+        file[offset] = page;
+        let reason = fixture.expect_rejection(&file);
+        assert!(reason.contains(expected), "{reason}");
+    }
+    fixture.load_and_switch(&intact).unwrap();
+}
+
 #[test]
 fn invalid_header_is_rejected_with_a_reason() {
     let mut fixture = Fixture::new();
