@@ -45,8 +45,9 @@ const CACHED_STATEMENTS_MAX: usize = 2;
 const SELECT_B_TREES: &str = "SELECT name FROM sqlite_schema WHERE rootpage>0 AND (name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                        OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_stat%' ESCAPE '\\') \
                        UNION SELECT 'sqlite_schema'";
-/// Query for the pages of a b-tree. `dbstat` reads only the named b-tree.
-const SELECT_B_TREE_PAGES: &str = "SELECT pageno FROM dbstat WHERE name=?1";
+/// Query for the pages of a b-tree. `dbstat` reads only the named b-tree. The `temp` qualifier selects the built-in
+/// `dbstat`, even if the database has a table with that name.
+const SELECT_B_TREE_PAGES: &str = "SELECT pageno FROM temp.dbstat WHERE name=?1";
 
 /// Offset of the first freelist trunk page number in the database header. The number is 0 if the freelist is empty.
 pub(super) const FREELIST_OFFSET: usize = 32;

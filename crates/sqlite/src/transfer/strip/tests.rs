@@ -200,6 +200,15 @@ fn stream_does_not_leak_internal_rows() {
 }
 
 #[test]
+fn strips_database_that_has_a_table_named_dbstat() {
+    let fixture = Fixture::new("");
+    fixture.execute_sql("CREATE TABLE dbstat(x); INSERT INTO dbstat VALUES('kept')");
+    let (_dir, copy) = open_copy(&read_all(&mut fixture.pin_stripped_stream(JournalMode::Wal)));
+    assert_eq!(query_text(&copy, "PRAGMA integrity_check"), "ok");
+    assert_eq!(query_text(&copy, "SELECT x FROM dbstat"), "kept");
+}
+
+#[test]
 fn stripped_stream_ignores_later_writes() {
     let fixture = Fixture::new("");
     let mut database = fixture.pin_stripped_stream(JournalMode::Wal);
