@@ -104,6 +104,9 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
 
 /// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
 async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
+    if request.method == Method::GET && request.params.bytes("q").unwrap_or_default().is_empty() {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, "missing query; send it in the q parameter");
+    }
     let read = match sql::parse_read_request(request).await {
         Ok(read) => read,
         Err(response) => return *response,

@@ -487,6 +487,7 @@ async fn invalid_subscription_is_rejected() {
     for (query, error) in [
         ("q=SELECT+1+AS+id&key=nope", "key column nope"),
         ("q=SELECT+1%3BSELECT+2", "requires exactly one query"),
+        ("query=SELECT+1", "missing query"),
     ] {
         let rejected = server.get(&format!("/db/subscribe?{query}")).await;
         assert!(rejected.body.contains(error), "{}", rejected.body);
