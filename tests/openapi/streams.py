@@ -15,7 +15,7 @@ original_send = HTTPAdapter.send
 
 def send_and_close_stream(adapter, request, **options):
     response = original_send(adapter, request, **options)
-    if response.status_code == 200 and urlsplit(request.url).path in STREAM_PATHS:
+    if urlsplit(request.url).path in STREAM_PATHS and "Content-Length" not in response.headers:
         response.close()
         response._content = b""
     return response

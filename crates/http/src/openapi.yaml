@@ -205,8 +205,11 @@ paths:
         - $ref: "#/components/parameters/timeout"
       responses: &stream
         "200":
-          description: A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the format.
+          description: >-
+            A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the
+            format. If the stream cannot be opened, e.g. because the query is invalid, a JSON object with an `error` field.
           content:
+            application/json: { schema: { $ref: "#/components/schemas/Results" } }
             application/jsonl: { schema: { type: string } }
             text/event-stream: { schema: { type: string } }
         "400": { $ref: "#/components/responses/BadRequest" }
