@@ -43,16 +43,20 @@ pub struct FaultInjector {
     round: Arc<Round>,
     rng: SeededRng,
     repairs: Vec<(Instant, Repair)>,
+    /// The round's first fault, until it is injected.
+    first_fault: Option<FaultKind>,
 }
 
 impl FaultInjector {
     /// Creates the fault injector for a round.
     pub fn new(round: Arc<Round>) -> FaultInjector {
         let rng = SeededRng::new(round.seed, "nemesis");
+        let first_fault = round.plan.least_injected_fault(&round.suite.counts.all());
         FaultInjector {
             round,
             rng,
             repairs: Vec::new(),
+            first_fault,
         }
     }
 
@@ -65,7 +69,8 @@ impl FaultInjector {
             std::thread::sleep(soonest.min(next).saturating_duration_since(Instant::now()));
         }
         if Instant::now() < end {
-            let fault = self.rng.weighted(&self.round.plan.faults);
+            let random_fault = self.rng.weighted(&self.round.plan.faults);
+            let fault = self.first_fault.take().unwrap_or(random_fault);
             if let Err(error) = self.inject_fault(fault) {
                 self.round.suite.fail(format!("{}: {error:#}", fault.name()));
             }

@@ -3,6 +3,8 @@
 //! Each seed enables a random subset of fault types and weights them differently (swarm testing). It also sets the
 //! fault rate and the client load.
 
+use std::collections::BTreeMap;
+
 use checkers::rng::SeededRng;
 
 /// A type of fault, or an operator action that is worth combining with faults.
@@ -177,6 +179,17 @@ impl RoundPlan {
             clients: rng.between(8, 17),
             think_time_ms_max: *rng.pick(&[10, 30, 80]),
         }
+    }
+
+    /// Returns the enabled fault type with the lowest count in `counts`, which maps names to the number of injections
+    /// so far. Ties go to the lowest weight.
+    ///
+    /// A round starts with this fault. Faults that destroy a disk require a healthy cluster, which is rare later in a
+    /// round, so random choice alone can omit them from a whole run.
+    pub fn least_injected_fault(&self, counts: &BTreeMap<&'static str, u64>) -> Option<FaultKind> {
+        let enabled = self.faults.iter().filter(|(weight, _)| *weight > 0);
+        let rarest = enabled.min_by_key(|(weight, fault)| (counts.get(fault.name()).copied().unwrap_or(0), *weight));
+        rarest.map(|(_, fault)| *fault)
     }
 }
 

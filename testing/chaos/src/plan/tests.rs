@@ -1,5 +1,7 @@
 //! Tests fault plan generation.
 
+use std::collections::BTreeMap;
+
 use super::{Capabilities, FAULT_KINDS, FaultKind, RoundPlan, expected_fault_names};
 
 const ALL_CAPABILITIES: Capabilities = Capabilities {
@@ -39,4 +41,16 @@ fn expected_fault_names_omit_unsupported_faults() {
     assert!(names.contains(&"kill") && names.contains(&"reset"));
     assert!(!names.contains(&"isolation") && !names.contains(&"full disk"));
     assert_eq!(expected_fault_names(ALL_CAPABILITIES).count(), FAULT_KINDS.len());
+}
+
+#[test]
+fn first_faults_alone_cover_every_fault_kind() {
+    let mut counts = BTreeMap::new();
+    for seed in 0..40 {
+        let plan = RoundPlan::new(seed, ALL_CAPABILITIES);
+        let first = plan.least_injected_fault(&counts).unwrap();
+        assert!(plan.faults.iter().any(|(weight, fault)| *weight > 0 && *fault == first));
+        *counts.entry(first.name()).or_default() += 1;
+    }
+    assert_eq!(counts.len(), FAULT_KINDS.len(), "{counts:?}");
 }
