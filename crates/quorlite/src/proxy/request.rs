@@ -21,8 +21,9 @@ use crate::client::{SESSION_HEADER, TRANSACTION_HEADER};
 #[cfg(test)]
 mod tests;
 
-/// Maximum size of a request body that is buffered for retries. A larger request is sent only once.
-const BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum size of a request body that is buffered for retries. A larger request is sent only once. This is also the
+/// size of the largest libSQL request that a node accepts, so every libSQL request can be retried.
+const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The header in which a client sends its own idempotency key, which makes its write safe to retry.
 static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");

@@ -330,6 +330,26 @@ fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
 }
 
 #[test]
+fn the_largest_libsql_request_is_retried() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t (n)");
+    let (relay, requests) = start_response_dropping_relay(node.port, 1);
+    let proxy = Proxy::start(relay, "127.0.0.1:0");
+    let largest = PIPELINE_INSERT.to_owned() + &" ".repeat((32 << 20) - PIPELINE_INSERT.len());
+    let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", &largest);
+    assert_eq!(status, 200, "{response}");
+    assert_eq!(requests.lock().unwrap().len(), 2);
+    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n1\n");
+
+    // The proxy's buffer must grow if nodes ever accept larger requests.
+    let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", &(largest + " "));
+    assert!(
+        status == 400 && response.contains("request body exceeds"),
+        "{status} {response}"
+    );
+}
+
+#[test]
 fn a_read_that_may_crash_nodes_is_resent_once() {
     let node = Node::start();
     let (relay, requests) = start_response_dropping_relay(node.port, usize::MAX);
