@@ -1,6 +1,6 @@
 //! A slow but simple reference parser for request bodies. It relies on serde_json to validate JSON and decode strings.
 
-use command::request::{Parameter, Statement, Value};
+use command::request::{Parameter, RowCondition, Statement, Value};
 use http::json::reader::ParseError;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, Visitor};
 
@@ -36,6 +36,9 @@ fn parse_statement(item: &str) -> ParseResult<Statement> {
     if item.starts_with('"') {
         return Ok(Statement::new(decode_string(item)));
     }
+    if item.starts_with('{') {
+        return parse_object_statement(item);
+    }
     if !item.starts_with('[') {
         return Err(ParseError::Shape);
     }
@@ -44,14 +47,41 @@ fn parse_statement(item: &str) -> ParseResult<Statement> {
         return Err(ParseError::Shape);
     };
     let mut statement = Statement::new(decode_string(sql));
-    for item in values {
-        if item.starts_with('{') {
-            statement.parameters.extend(parse_named_parameters(item)?);
-        } else {
-            statement.parameters.push(Parameter::positional(parse_value(item)?));
+    statement.parameters = parse_parameters(values)?;
+    Ok(statement)
+}
+
+/// Parses a statement of the form `{"sql": …, "params": …, "rows": …}`.
+fn parse_object_statement(object: &str) -> ParseResult<Statement> {
+    let (mut sql, mut statement) = (None, Statement::default());
+    for (name, item) in split_object(object) {
+        match (decode_string(name).as_str(), item.as_bytes()[0]) {
+            ("sql", b'"') => sql = Some(decode_string(item)),
+            ("params", b'{') => statement.parameters.extend(parse_named_parameters(item)?),
+            ("params", b'[') => statement.parameters.extend(parse_parameters(&split_array(item))?),
+            (name @ ("rows" | "min_rows"), _) if statement.condition.is_none() => {
+                let min = item.parse().map_err(|_| ParseError::Object)?;
+                let max = (name == "rows").then_some(min);
+                statement.condition = Some(RowCondition { min, max });
+            }
+            _ => return Err(ParseError::Object),
         }
     }
+    statement.sql = sql.ok_or(ParseError::Object)?;
     Ok(statement)
+}
+
+/// Parses positional parameters and objects of named parameters.
+fn parse_parameters(items: &[&str]) -> ParseResult<Vec<Parameter>> {
+    let mut parameters = Vec::new();
+    for item in items {
+        if item.starts_with('{') {
+            parameters.extend(parse_named_parameters(item)?);
+        } else {
+            parameters.push(Parameter::positional(parse_value(item)?));
+        }
+    }
+    Ok(parameters)
 }
 
 /// Parses named parameters. If a name appears twice, the last value wins.
