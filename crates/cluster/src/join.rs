@@ -22,11 +22,11 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
-use crate::Error;
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
 use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
+use crate::{Error, Formation};
 
 /// Timeout for each request during a join.
 const JOIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -94,6 +94,38 @@ pub async fn join(
         targets: options.targets.join(","),
         last_error: Box::new(last_error),
     })
+}
+
+/// How many times [`confirm_membership`] tries all members.
+const CONFIRMATION_PASSES: u32 = 5;
+
+/// Sends a join request for a restarted member that has found its leader without joining.
+///
+/// Contact with the leader does not prove that the node is still a member, because the leader also replicates to a node
+/// that it is removing. The request adds such a node again, and has no effect otherwise. A failure is only logged,
+/// because the node is usually still a member.
+pub(crate) async fn confirm_membership(formation: &Formation) {
+    let node = &formation.node;
+    if is_single_node(node) {
+        return;
+    }
+    // Omit the settings, so that a member can be restarted with different flags.
+    let request = JoinRequest {
+        settings: None,
+        ..make_join_request(node, formation.is_voter)
+    };
+    let mut last_error = Error::NoLeader;
+    for _ in 0..CONFIRMATION_PASSES {
+        let members = node.members().into_iter().map(|member| member.peer);
+        for target in node.leader().into_iter().chain(members) {
+            match join_through(node, &formation.bootstrap, &formation.client, &target.address, &request).await {
+                Ok(_) => return,
+                Err(error) => last_error = error,
+            }
+        }
+        tokio::time::sleep(JOIN_REQUEST_TIMEOUT).await;
+    }
+    warn!(error = %last_error, "could not confirm that this node is still a member");
 }
 
 /// Returns whether this node is a member at its current address and knows a leader, in which case it does not need to

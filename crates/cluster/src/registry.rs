@@ -92,7 +92,8 @@ impl RegistrySearch<'_> {
     /// Runs until a leader is known. There is no timeout, so only disk and store errors end the search.
     pub async fn run(&self) -> Result<(), Error> {
         let node = &self.formation.node;
-        if node.is_initialized() {
+        let was_member = node.is_initialized();
+        if was_member {
             self.wait_for_leader(LEADER_WAIT_AFTER_RESTART).await;
         }
         while node.leader().is_none() {
@@ -106,6 +107,9 @@ impl RegistrySearch<'_> {
                 let jitter = Duration::from_micros(self.formation.random.next() % 1_000_000);
                 self.wait_for_leader(KEY_READ_INTERVAL_MAX - jitter).await;
             }
+        }
+        if was_member {
+            join::confirm_membership(self.formation).await;
         }
         Ok(())
     }

@@ -83,6 +83,7 @@ impl ClusterSearch<'_> {
                  node if they start with empty data directories"
             );
         }
+        let was_member = self.formation.node.is_initialized();
         let deadline = Instant::now() + self.timeout;
         while self.formation.node.leader().is_none() {
             let looked_up = self.targets.resolve_addresses().await;
@@ -104,6 +105,9 @@ impl ClusterSearch<'_> {
                 self.formation.service.cluster_search().set_waiting_reason(reason);
             }
             self.sleep_between_rounds(deadline).await;
+        }
+        if was_member {
+            join::confirm_membership(self.formation).await;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use command::entry::ExtensionId;
 use service::route::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
-use store::member::Peer;
+use store::member::{Peer, RemovalPolicy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
@@ -259,6 +259,17 @@ async fn read_replica_requires_cluster_and_joins_as_non_voter() {
             .iter()
             .any(|member| member.peer == *replica.peer() && !member.voter)
     );
+}
+
+#[tokio::test]
+async fn node_that_knows_a_leader_at_startup_rejoins_if_it_was_removed() {
+    let (leader, followers) = start_cluster(1).await;
+    let removed = &followers[0];
+    leader.node.remove_member("n2", RemovalPolicy::Force).await.unwrap();
+    // The node was in contact with the leader a moment ago, so its search for a leader ends immediately.
+    let plan = FormationPlan::from_flags(retrying_join_options(&[&leader]), 2, TEST_TIMEOUT);
+    removed.make_formation(true).run(plan).await.unwrap();
+    assert_eq!(member_names(&leader), ["n1", "n2"]);
 }
 
 #[tokio::test]

@@ -55,9 +55,14 @@ impl RaftNode {
             .acquire()
             .await
             .map_err(|e| Error::Stopped(e.to_string()))?;
+        self.complete_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
         if let Some(record) = membership.get_node(&peer.id.0) {
+            if is_being_removed(&metrics, peer.id.0) {
+                let text = format!("node {} is being removed; try again", record.name);
+                return Err(Error::Membership(text));
+            }
             if record.address == peer.address && record.name == peer.name {
                 return Ok(AddMemberOutcome::Unchanged);
             }
@@ -90,6 +95,26 @@ impl RaftNode {
         } else {
             AddMemberOutcome::Added
         })
+    }
+
+    /// If the removal of the member `id` is in progress, completes it. A node that rejoins during its removal is still
+    /// listed in the membership, but must be added again.
+    async fn complete_removal(&self, id: u64) -> Result<(), Error> {
+        let metrics = self.leader_metrics()?;
+        if metrics.membership_config.membership().get_node(&id).is_none() {
+            return Ok(());
+        }
+        // Until this leader has committed an entry, the previous leader can be reelected and commit a removal that this
+        // leader's log does not contain.
+        let decided = self.wait_for_metrics(|now| {
+            let committed_term = now.cluster_committed.as_ref().map(|entry| entry.leader_id.term);
+            (!is_elected(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
+        });
+        match tokio::time::timeout(MEMBERSHIP_CHANGE_TIMEOUT, decided).await {
+            Ok(Some(true)) => self.change_membership(exit_joint_config(), false).await,
+            Ok(Some(false)) => Ok(()),
+            Ok(None) | Err(_) => Err(Error::NotLeader { leader: None }),
+        }
     }
 
     /// Updates the name and address of `peer` in the membership.
@@ -209,13 +234,8 @@ impl RaftNode {
         let Ok(metrics) = self.leader_metrics() else { return };
         if is_stuck_in_joint_config(&metrics) {
             info!("completing membership change started by a previous leader");
-            // An empty change makes openraft exit the joint configuration and switch to its target set of voters.
-            self.try_change_membership(
-                ChangeMembers::AddVoterIds(BTreeSet::new()),
-                false,
-                "could not complete membership change",
-            )
-            .await;
+            self.try_change_membership(exit_joint_config(), false, "could not complete membership change")
+                .await;
             return;
         }
         if has_address_or_name_changed(&metrics, me) {
@@ -459,6 +479,11 @@ async fn change_membership_under_lock(
     }
 }
 
+/// Returns an empty change, which makes openraft exit a joint configuration and switch to its target set of voters.
+fn exit_joint_config() -> ChangeMembers<u64, MemberRecord> {
+    ChangeMembers::AddVoterIds(BTreeSet::new())
+}
+
 /// Explains to an operator why openraft rejected a membership change.
 pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
     let text = match error {
@@ -629,6 +654,12 @@ fn is_reachable(metrics: &RaftMetrics, id: u64) -> bool {
     last_response
         .flatten()
         .is_some_and(|at| at.elapsed() <= LIVENESS_TIMEOUT)
+}
+
+/// Returns whether the latest membership is a joint configuration that removes the voter `id`.
+fn is_being_removed(metrics: &RaftMetrics, id: u64) -> bool {
+    let configs = metrics.membership_config.membership().get_joint_config();
+    matches!(&configs[..], [old, new] if old.contains(&id) && !new.contains(&id))
 }
 
 /// Returns whether a voter change is stuck in its joint configuration. Such a change takes two log entries. It is stuck

@@ -10,7 +10,8 @@ use store::recovery::new_membership;
 
 use crate::crashes::copy_dir;
 use crate::support::{
-    Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok, reopen, wait_for,
+    Cluster, POLL_INTERVAL, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, remove_member_ok, reopen,
+    wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,6 +56,35 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     remove_member_ok(&leader, &live).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(leader.members().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_rejoins_during_its_removal_remains_a_member() {
+    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    // The removal cannot commit while one of the two remaining voters is stopped.
+    let stopped = cluster.stop_a_follower(&leader).await;
+    let peer = cluster.follower().await.peer().clone();
+    tokio::select! {
+        removed = leader.remove_member(&peer.name, RemovalPolicy::Force) => panic!("unexpected result: {removed:?}"),
+        () = wait_for("a joint configuration", || leader.status().is_joint.then_some(())) => {}
+    }
+    let rejoin = async {
+        loop {
+            match cluster.leader().await.add_member(peer.clone(), true).await {
+                Ok(outcome) => return outcome,
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
+            }
+        }
+    };
+    let (outcome, restarted) = tokio::join!(tokio::time::timeout(TIMEOUT, rejoin), reopen(stopped, &cluster.network));
+    outcome.expect("joined in time");
+    cluster.nodes.push(restarted);
+
+    let leader = cluster.leader().await;
+    let settled = || Some(leader.status()).filter(|status| !status.is_joint);
+    let members = wait_for("the end of the removal", settled).await.members;
+    assert!(members.iter().any(|member| member.peer == peer), "{members:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
