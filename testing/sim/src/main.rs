@@ -42,6 +42,7 @@ mod plan;
 mod poison;
 mod process;
 mod recovery;
+mod rejoin;
 mod release;
 mod run;
 mod sql;

@@ -18,6 +18,7 @@ use crate::plan::{SimFault, SimWorkload};
 use crate::poison;
 use crate::process::CrashKind;
 use crate::recovery;
+use crate::rejoin;
 use crate::release::Release;
 use crate::rng::SeededRng;
 use crate::world::World;
@@ -106,6 +107,7 @@ impl Nemesis {
             SimFault::Poison => self.inject_poison_or_read_crash(machine).await,
             SimFault::StalledLeader => self.stall_leader_apply(),
             SimFault::LeaderRemoval => self.remove_leader().await,
+            SimFault::InterruptedRemoval => self.interrupt_removal(machine).await,
         }
     }
 
@@ -471,6 +473,19 @@ impl Nemesis {
             }
         }
         self.remove_and_wipe(leader, &[leader]).await;
+    }
+
+    /// Crashes the leader while it removes the follower on `machine`; see [`rejoin`].
+    async fn interrupt_removal(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await {
+            return;
+        }
+        let Some((_, leader)) = self.world.leader().filter(|(leader, _)| *leader != machine) else {
+            return;
+        };
+        self.record_fault("interrupted removal", machine);
+        let crash_delay = self.rng.millis(0, 10);
+        rejoin::rejoin_during_removal(&self.world, &leader, machine, crash_delay).await;
     }
 
     /// Temporarily makes log fsyncs take up to a second.

@@ -86,6 +86,8 @@ pub enum SimFault {
     /// The leader removes itself while it still accepts writes. In some cases, the remaining nodes cannot apply those
     /// writes for half a minute.
     LeaderRemoval,
+    /// The leader crashes while it removes a follower, and the follower sends a join request to the next leader.
+    InterruptedRemoval,
 }
 
 /// The base weight of each fault, before the seed adjusts it.
@@ -134,6 +136,8 @@ const POISON_ONE_IN: u64 = 12;
 const LEADER_REMOVAL_ONE_IN: u64 = 4;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::StalledLeader`].
 const STALLED_LEADER_ONE_IN: u64 = 24;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedRemoval`].
+const INTERRUPTED_REMOVAL_ONE_IN: u64 = 8;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -341,12 +345,18 @@ fn pick_fault_weights(seed: u64, rng: &mut SeededRng, later_rng: &mut SeededRng)
 /// Adds the faults that only a third of the seeds enable. Each has its own RNG, so that it does not change the other
 /// random choices that are made for a given seed.
 fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: SimWorkload, voters: usize) {
-    let is_mixed = workload == SimWorkload::Mixed;
+    let (is_mixed, has_all_voters) = (workload == SimWorkload::Mixed, voters == VOTERS_MAX);
     for (name, is_possible, one_in, fault) in [
-        ("recovery", voters == VOTERS_MAX, RECOVERY_ONE_IN, SimFault::Recovery),
+        ("recovery", has_all_voters, RECOVERY_ONE_IN, SimFault::Recovery),
         ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
         ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
         ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
+        (
+            "rejoin",
+            is_mixed && has_all_voters,
+            INTERRUPTED_REMOVAL_ONE_IN,
+            SimFault::InterruptedRemoval,
+        ),
     ] {
         if is_possible && SeededRng::new(seed, name).one_in(3) {
             let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
