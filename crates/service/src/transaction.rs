@@ -19,7 +19,8 @@
 //!   statement fails.
 //! * Only the user who began a transaction can use its token.
 //! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
-//!   for as long as the cluster stores that key (invariant D9).
+//!   for as long as the cluster stores that key (invariant D9). The exception is a transaction that wrote nothing. Its
+//!   COMMIT is not logged, so that it never waits for a write (D10), and a retry without the owner reports an abort.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::str::FromStr;
@@ -512,7 +513,7 @@ impl Service {
     }
 
     /// Commits a transaction. A retry on any node returns the same outcome, for as long as the cluster stores the
-    /// idempotency key of the COMMIT.
+    /// idempotency key of the COMMIT. See the [module documentation](self) for transactions that wrote nothing.
     ///
     /// # Errors
     ///
