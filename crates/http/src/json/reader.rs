@@ -97,16 +97,23 @@ pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
 /// Estimates the number of array items and object members by counting the commas, opening brackets and opening braces
 /// outside of strings.
 pub fn count_items(json: &[u8]) -> usize {
-    let (mut count, mut is_in_string, mut bytes) = (0, false, json.iter());
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => drop(bytes.next()),
-            b'"' => is_in_string = !is_in_string,
-            b',' | b'{' | b'[' if !is_in_string => count += 1,
-            _ => {}
-        }
+    let (mut count, mut rest) = (0, json);
+    while let [byte, tail @ ..] = rest {
+        rest = if *byte == b'"' { skip_string(tail) } else { tail };
+        count += usize::from(matches!(byte, b',' | b'{' | b'['));
     }
     count
+}
+
+/// Returns the text after the first unescaped quote, or nothing if there is no such quote.
+fn skip_string(mut text: &[u8]) -> &[u8] {
+    while let Some(at) = memchr::memchr2(b'"', b'\\', text) {
+        if text[at] == b'"' {
+            return &text[at + 1..];
+        }
+        text = text.get(at + 2..).unwrap_or_default();
+    }
+    &[]
 }
 
 fn parse_statement(scanner: &mut Scanner<'_>) -> Result<Statement, ParseError> {

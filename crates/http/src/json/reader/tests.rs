@@ -2,7 +2,7 @@
 
 use command::request::{Parameter, RowCondition, Statement, Value};
 
-use super::{ParseError, parse_statements};
+use super::{ParseError, count_items, parse_statements};
 
 fn parse_valid_body(body: &str) -> Vec<Statement> {
     parse_statements(body.as_bytes()).unwrap_or_else(|error| panic!("{body}: {error}"))
@@ -295,5 +295,18 @@ fn statement_object_may_have_a_row_count_condition() {
         r#"[{"sql":"a","params":1}]"#,
     ] {
         assert_eq!(parse_statements(body.as_bytes()), Err(ParseError::Object), "{body}");
+    }
+}
+
+#[test]
+fn items_inside_strings_are_not_counted() {
+    for (json, count) in [
+        (r#"[["a", 1], {"b": 2}]"#, 5),
+        (r#"["[,{", 1]"#, 2),
+        (r#"["\",\\", 1]"#, 2),
+        (r#"["unterminated,"#, 1),
+        (r#"["ends with \"#, 1),
+    ] {
+        assert_eq!(count_items(json.as_bytes()), count, "{json}");
     }
 }
