@@ -67,12 +67,13 @@ impl Clock for CountingClock {
     }
 }
 
-/// A deterministic random number generator.
+/// A deterministic random number generator. Its numbers are odd, because a node with [`Runner::Inline`] simulates an
+/// interrupted request for some even numbers, and the resulting rollbacks would dominate the count.
 struct CountingRandom(AtomicU64);
 
 impl Random for CountingRandom {
     fn next(&self) -> u64 {
-        self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
+        self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed) | 1
     }
 }
 
@@ -244,8 +245,9 @@ impl Client {
     }
 }
 
+/// Uses `memchr`, because this crate is barely optimized and a loop here would inflate the instruction count.
 fn contains_bytes(text: &[u8], part: &[u8]) -> bool {
-    text.windows(part.len()).any(|window| window == part)
+    memchr::memmem::find(text, part).is_some()
 }
 
 fn build_http_request(target: &str, body: &str) -> Vec<u8> {
