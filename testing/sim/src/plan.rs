@@ -138,6 +138,9 @@ const LEADER_REMOVAL_ONE_IN: u64 = 4;
 const STALLED_LEADER_ONE_IN: u64 = 24;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedRemoval`].
 const INTERRUPTED_REMOVAL_ONE_IN: u64 = 8;
+/// In the seeds that favor it, about one fault in this many is an additional [`SimFault::DiskLoss`]. The fault requires a
+/// healthy cluster, so its base weight alone can leave 80 seeds without it.
+const DISK_LOSS_ONE_IN: u64 = 4;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -351,6 +354,7 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
         ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
         ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
         ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
+        ("wipe", is_mixed && has_all_voters, DISK_LOSS_ONE_IN, SimFault::DiskLoss),
         (
             "rejoin",
             is_mixed && has_all_voters,
