@@ -19,8 +19,10 @@
 //!
 //! * A batch's changes are written before the batch commits in SQLite, and are fsynced before the database is fsynced.
 //!   At startup, changes after the applied index are truncated, because reapplying those entries captures them again.
-//! * A change log error never makes a write fail. If the disk is full, the oldest segments are deleted. Changes that
-//!   still cannot be written become a gap between two segments.
+//! * If the disk is full, the oldest segments are deleted. Changes that still cannot be written become a gap between two
+//!   segments, and the write that caused them succeeds.
+//! * A failed fsync stops the node before the database is fsynced (invariant D5). It may have lost changes that readers
+//!   are already entitled to, so it cannot be turned into a gap.
 //! * Readers see only committed changes.
 //! * A snapshot from another node includes the segments that this node is missing, if the sender still has them. Those
 //!   files are stored next to the received database, and are moved into the change log only when that database becomes
@@ -31,8 +33,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use command::changes::ChangeGroup;
@@ -227,6 +229,7 @@ impl ChangeLog {
             last_group_index: 0,
             has_lost_changes: false,
             is_dirty: false,
+            sync_failure: OnceLock::new(),
             import_count: 0,
         };
         writer.reopen();
@@ -423,6 +426,8 @@ pub(crate) struct ChangeWriter {
     has_lost_changes: bool,
     /// Set while the file has data that has not been fsynced.
     is_dirty: bool,
+    /// The error message of the first failed fsync.
+    sync_failure: OnceLock<String>,
     /// Number of times that this process has imported segments from another node.
     import_count: u32,
 }
@@ -547,7 +552,7 @@ impl ChangeWriter {
         {
             // Fsync the truncation. A different entry can later commit at the same index, so the rolled-back changes
             // must not reappear after a power loss.
-            if let Err(error) = file.set_len(committed).and_then(|()| file.sync_data()) {
+            if let Err(error) = file.set_len(committed).and_then(|()| self.sync(file, File::sync_data)) {
                 warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
             }
@@ -556,14 +561,34 @@ impl ChangeWriter {
     }
 
     /// Fsyncs the active segment if it has unsynced data.
-    pub(super) fn flush(&mut self) {
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::check_sync_failure`].
+    pub(super) fn flush(&mut self) -> Result<(), sqlite::Error> {
         if std::mem::take(&mut self.is_dirty)
             && let Some(file) = &self.file
-            && let Err(error) = file.sync_data()
         {
-            // Never retry a failed fsync (invariant D5). The next write starts a new segment.
-            self.discard_changes(&error);
+            // A failure is recorded, and reported below.
+            self.sync(file, File::sync_data).ok();
         }
+        self.check_sync_failure()
+    }
+
+    /// Fsyncs `file` by calling `sync`, and records a failure. Fails without calling `sync` after an earlier failure.
+    fn sync(&self, file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+        self.check_sync_failure().map_err(io::Error::other)?;
+        sync(file).inspect_err(|error| _ = self.sync_failure.set(error.to_string()))
+    }
+
+    /// Returns a fatal error if any fsync of the change log has failed.
+    pub(super) fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
+        self.sync_failure.get().map_or(Ok(()), |message| {
+            Err(sqlite::Error::NodeFailure {
+                what: "sync the change log".to_owned(),
+                message: message.clone(),
+            })
+        })
     }
 
     fn write_buffer(&mut self, before: (u64, i64)) {
@@ -595,7 +620,7 @@ impl ChangeWriter {
 
     /// Starts a new segment for the entries after index `applied`.
     fn begin_segment(&mut self, last: Option<Segment>, applied: u64, clock_us: i64) -> io::Result<()> {
-        self.flush();
+        self.flush().map_err(io::Error::other)?;
         let segment = Segment {
             after: applied,
             through: applied,
@@ -609,7 +634,7 @@ impl ChangeWriter {
         fs::create_dir_all(dir)?;
         let file = File::create(segment.path(dir))?;
         file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
-        File::open(dir)?.sync_all()?;
+        self.sync(&File::open(dir)?, File::sync_all)?;
         self.file = Some(file);
         self.written = segment.bytes;
         {
@@ -738,10 +763,8 @@ impl Applier {
     }
 
     /// Fsyncs the change log. Must be called before the database is fsynced.
-    pub(super) fn flush_changes(&mut self) {
-        if let Some(changes) = &mut self.changes {
-            changes.flush();
-        }
+    pub(super) fn flush_changes(&mut self) -> Result<(), sqlite::Error> {
+        self.changes.as_mut().map_or(Ok(()), ChangeWriter::flush)
     }
 
     /// Appends a reset marker for entry `index` to the current transaction. Readers of the change log must rebuild

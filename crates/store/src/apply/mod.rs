@@ -428,6 +428,7 @@ impl Applier {
     /// Any error is fatal, because a failed fsync must never be retried (invariant D5). Running out of disk space or
     /// memory only postpones the checkpoint and is not an error.
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
+        self.changes.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)?;
         let is_between_transactions = !self.needs_rollback && self.open_batch.is_none();
         let Some(open) = self.open.as_mut().filter(|_| is_between_transactions) else {
             return Ok(());
@@ -436,7 +437,7 @@ impl Applier {
         // the change log must therefore be fsynced first.
         let will_copy = open.checkpoints.will_copy_frames(&open.writer);
         let changes = self.changes.as_mut().filter(|_| will_copy);
-        changes.into_iter().for_each(ChangeWriter::flush);
+        changes.map_or(Ok(()), ChangeWriter::flush)?;
         open.checkpoints
             .advance(&mut open.writer, &self.options, self.checkpoints_in_background)
     }

@@ -100,7 +100,7 @@ impl Applier {
         // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
         // that those entries wrote must therefore be fsynced first.
         self.flush_loads()?;
-        self.flush_changes();
+        self.flush_changes()?;
         let durable = self.database_mut().writer.make_durable()?;
         let received = self
             .recovery_hints

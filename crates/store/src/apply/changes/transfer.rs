@@ -193,7 +193,7 @@ impl ChangeWriter {
                 segment.import_count = self.import_count;
                 let file = File::options().write(true).open(&path)?;
                 file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
-                file.sync_data()?;
+                self.sync(&file, File::sync_data)?;
                 fs::rename(path, segment.path(log_dir))?;
                 segments.push_back(segment);
             }
@@ -215,8 +215,9 @@ impl Applier {
         let Some(dir) = open.writer.path().parent() else {
             return;
         };
-        // Discard the uncommitted frames of any transaction that was interrupted on the previous database.
-        changes.flush();
+        // Discard the uncommitted frames of any transaction that was interrupted on the previous database. If an fsync
+        // fails, the next call to `advance_checkpoint` stops the node.
+        changes.flush().ok();
         changes.rollback();
         if let Err(error) = changes.import_segments(dir, applied) {
             warn!(%error, "could not import row changes from another node; the change feed will have a gap");

@@ -96,6 +96,32 @@ fn make_insert_entry(index: u64, count: u32) -> Entry {
 }
 
 #[test]
+fn failed_fsync_of_the_change_log_is_fatal() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::new();
+    attach_change_log(&mut fixture, dir.path());
+    // Writing to /dev/null succeeds, but fsyncing it fails.
+    std::os::unix::fs::symlink("/dev/null", dir.path().join(format!("{:020}.changes", 1))).unwrap();
+    let applier = fixture.applier();
+    let batch = [
+        command_entry(1, make_capture_setting_action(true)),
+        make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
+        make_insert_entry(3, 1),
+    ];
+    applier.apply(&batch).unwrap();
+
+    let errors = [
+        applier.make_durable().unwrap_err(),
+        applier.make_durable().unwrap_err(),
+        applier.advance_checkpoint().unwrap_err(),
+    ];
+    for error in errors {
+        assert!(error.to_string().contains("could not sync the change log"), "{error}");
+        assert!(!error.is_retryable(), "{error}");
+    }
+}
+
+#[test]
 fn each_entry_has_its_own_change_group() {
     let mut fixture = CaptureFixture::new();
     fixture.apply(&[
