@@ -70,11 +70,9 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
         () = wait_for("a joint configuration", || leader.status().is_joint.then_some(())) => {}
     }
     let rejoin = async {
-        loop {
-            match cluster.leader().await.add_member(peer.clone(), true).await {
-                Ok(outcome) => return outcome,
-                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
-            }
+        let mut poll = tokio::time::interval(POLL_INTERVAL);
+        while cluster.leader().await.add_member(peer.clone(), true).await.is_err() {
+            poll.tick().await;
         }
     };
     let (outcome, restarted) = tokio::join!(tokio::time::timeout(TIMEOUT, rejoin), reopen(stopped, &cluster.network));
