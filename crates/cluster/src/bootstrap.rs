@@ -192,7 +192,8 @@ impl Bootstrap {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Reserved`] if this node is reserved for an attempt that may still succeed.
+    /// Returns [`Error::Reserved`] if this node is reserved for an attempt that may still succeed, and [`Error::Io`] once
+    /// a write of the reservation file has failed.
     pub async fn begin_join(&self, node: &Node) -> Result<(), Error> {
         if node.is_initialized() {
             return Ok(());
@@ -200,7 +201,7 @@ impl Bootstrap {
         let result = self
             .decide_and_persist(0, |reservation, released| reservation.decide_join(released))
             .await;
-        result.map_err(|why| self.reserved_error(why))
+        result.map_err(|why| self.rejection_error(why))
     }
 
     /// Records that the join definitely failed, so that this node may grant reservations again. Blocks until the
@@ -222,7 +223,7 @@ impl Bootstrap {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::JoinOutcomeUnknown`] or [`Error::Reserved`] otherwise.
+    /// Returns [`Error::JoinOutcomeUnknown`], [`Error::Reserved`] or [`Error::Io`] otherwise.
     pub async fn check_can_form_cluster(&self) -> Result<(), Error> {
         if self.lock_reservation().record().joining {
             return Err(Error::JoinOutcomeUnknown(self.path.clone()));
@@ -230,7 +231,7 @@ impl Bootstrap {
         let result = self
             .decide_and_persist(0, |reservation, released| reservation.decide_single_node(released))
             .await;
-        result.map_err(|why| self.reserved_error(why))
+        result.map_err(|why| self.rejection_error(why))
     }
 
     /// Forms a single-node cluster with a new secret, if [`Self::check_can_form_cluster`] allows it.
@@ -362,8 +363,18 @@ impl Bootstrap {
         Ok(())
     }
 
-    fn reserved_error(&self, why: String) -> Error {
+    /// Converts the reason why this node may not join or form a cluster to an error.
+    fn rejection_error(&self, why: String) -> Error {
         let reservation = self.lock_reservation();
+        if reservation.write_failed {
+            // Waiting cannot help, because only a restart reads the file again.
+            return Error::Io {
+                what: "could not join or form a cluster".to_owned(),
+                source: std::io::Error::other(format!(
+                    "{why}; check the disk and its free space, and restart the node"
+                )),
+            };
+        }
         let coordinator = reservation.record().reservation.as_ref().and_then(|existing| {
             let found = existing.voters.iter().find(|voter| voter.id == existing.coordinator);
             found.map(|voter| voter.address.clone())

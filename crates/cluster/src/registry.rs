@@ -128,8 +128,10 @@ impl RegistrySearch<'_> {
                 "{location} does not exist, and a read replica cannot form a cluster"
             ));
         }
-        if let Err(error) = formation.bootstrap.check_can_form_cluster().await {
-            return Ok(error.to_string());
+        match formation.bootstrap.check_can_form_cluster().await {
+            Ok(()) => {}
+            Err(error @ Error::Io { .. }) => return Err(error),
+            Err(error) => return Ok(error.to_string()),
         }
         let forming = LeaderRecord {
             is_forming: true,

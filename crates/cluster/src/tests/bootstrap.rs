@@ -156,6 +156,18 @@ async fn reservation_is_released_when_coordinator_loses_its_data_directory() {
 }
 
 #[tokio::test]
+async fn search_ends_when_the_reservation_file_cannot_be_written() {
+    let leader = TestNode::start_leader("a").await;
+    let joiner = TestNode::start_with_bootstrap_expect("b", 3).await;
+    let temporary_file = bootstrap::reservation_path(joiner.dir.path()).with_extension("new");
+    std::fs::create_dir(temporary_file).unwrap();
+    let error = run_bootstrap(&joiner, true, &[&leader], TEST_TIMEOUT)
+        .await
+        .unwrap_err();
+    assert!(matches!(error, Error::Io { .. }), "{error}");
+}
+
+#[tokio::test]
 async fn reserved_node_cannot_form_or_join_another_cluster() {
     let (coordinator, reserved) = start_ordered_pair().await;
     let attempt = make_bootstrap_attempt(&[&coordinator, &reserved]);
