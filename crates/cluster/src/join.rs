@@ -109,23 +109,26 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     if is_single_node(node) {
         return;
     }
-    // Omit the settings, so that a member can be restarted with different flags.
-    let request = JoinRequest {
-        settings: None,
-        ..make_join_request(node, formation.is_voter)
+    let peers = node
+        .leader()
+        .into_iter()
+        .chain(node.members().into_iter().map(|member| member.peer));
+    let options = JoinOptions {
+        targets: peers.map(|peer| peer.address).collect(),
+        passes: CONFIRMATION_PASSES,
+        interval: JOIN_REQUEST_TIMEOUT,
     };
-    let mut last_error = Error::NoLeader;
-    for _ in 0..CONFIRMATION_PASSES {
-        let members = node.members().into_iter().map(|member| member.peer);
-        for target in node.leader().into_iter().chain(members) {
-            match join_through(node, &formation.bootstrap, &formation.client, &target.address, &request).await {
-                Ok(_) => return,
-                Err(error) => last_error = error,
-            }
-        }
-        tokio::time::sleep(JOIN_REQUEST_TIMEOUT).await;
+    if let Err(error) = join(
+        node,
+        &formation.bootstrap,
+        &formation.client,
+        formation.is_voter,
+        &options,
+    )
+    .await
+    {
+        warn!(%error, "could not confirm that this node is still a member");
     }
-    warn!(error = %last_error, "could not confirm that this node is still a member");
 }
 
 /// Returns whether this node is a member at its current address and knows a leader, in which case it does not need to
@@ -288,7 +291,7 @@ pub struct JoinCandidate {
 ///
 /// ```text
 ///  not the leader ──► redirect
-///  different settings that affect results ──► reject
+///  not a member, and different settings that affect results ──► reject
 ///  same name, address or data directory as another incarnation ──► is that member alive? ──yes──► reject
 ///                                                                    └──no──► the store replaces it
 ///  otherwise ──► the store adds the node as a learner
@@ -327,7 +330,9 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
     if leader.id != node.peer().id {
         return Err(JoinOutcome::Redirect(leader));
     }
-    if let Some(Err(error)) = join.settings.as_ref().map(|settings| node.check_joiner(settings)) {
+    // A member may be restarted with different flags, which is how the cluster's extensions are changed.
+    let is_member = node.members().iter().any(|member| member.peer == peer);
+    if !is_member && let Some(Err(error)) = join.settings.as_ref().map(|settings| node.check_joiner(settings)) {
         warn!(name = %peer.name, address = %peer.address, %error, "join rejected");
         return Err(JoinOutcome::Rejected(error.to_string()));
     }

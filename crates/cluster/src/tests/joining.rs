@@ -100,6 +100,8 @@ async fn node_with_different_settings_is_rejected() {
     let without_settings = make_voter_join_request(joiner.peer());
     send_join(&joiner, leader.address(), &without_settings).await.unwrap();
     assert_eq!(member_names(&leader), ["n1", "n2"]);
+    // A member may come back with other extensions, as in a rolling restart.
+    send_join(&joiner, leader.address(), &other).await.unwrap();
 }
 
 #[tokio::test]
