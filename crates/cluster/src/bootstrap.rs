@@ -355,8 +355,10 @@ impl Bootstrap {
         let secret = record.reservation.as_ref().and_then(|attempt| attempt.secret.as_ref());
         let stored = secret.map_or(Ok(()), |secret| self.secret.store(secret));
         if let Err(error) = stored.and_then(|()| write_reservation(&self.path, &record)) {
-            warn!(path = %self.path.display(), %error, "could not write bootstrap reservation file");
-            reservation.mark_write_failed();
+            let reason =
+                std::error::Error::source(&error).map_or(error.to_string(), |cause| format!("{error}: {cause}"));
+            warn!(error = reason, "could not write bootstrap reservation file");
+            reservation.mark_write_failed(reason);
             return Err(error);
         }
         reservation.mark_written(record);
@@ -366,12 +368,12 @@ impl Bootstrap {
     /// Converts the reason why this node may not join or form a cluster to an error.
     fn rejection_error(&self, why: String) -> Error {
         let reservation = self.lock_reservation();
-        if reservation.write_failed {
+        if let Some(reason) = &reservation.write_failure {
             // Waiting cannot help, because only a restart reads the file again.
             return Error::Io {
                 what: "could not join or form a cluster".to_owned(),
                 source: std::io::Error::other(format!(
-                    "{why}; check the disk and its free space, and restart the node"
+                    "{reason}; check the disk and its free space, and restart the node"
                 )),
             };
         }
@@ -677,7 +679,8 @@ pub struct BootstrapReservation {
     me: NodeId,
     record: ReservationRecord,
     initializing: bool,
-    write_failed: bool,
+    /// The error message of a failed write of the reservation file.
+    write_failure: Option<String>,
 }
 
 /// Whether a node may grant a reservation, join a cluster or form one, as decided by [`BootstrapReservation`].
@@ -702,7 +705,7 @@ impl BootstrapReservation {
             me,
             record,
             initializing: false,
-            write_failed: false,
+            write_failure: None,
         }
     }
 
@@ -718,8 +721,8 @@ impl BootstrapReservation {
 
     /// Records that writing the reservation file failed. The file's content is now unknown, so all further requests are
     /// rejected.
-    pub fn mark_write_failed(&mut self) {
-        self.write_failed = true;
+    pub fn mark_write_failed(&mut self, reason: String) {
+        self.write_failure = Some(reason);
     }
 
     /// Returns the number for this node's next attempt as coordinator.
@@ -735,8 +738,8 @@ impl BootstrapReservation {
         initialized: bool,
         released: Option<&BootstrapAttempt>,
     ) -> ReservationDecision {
-        if self.write_failed {
-            return make_rejection("could not write bootstrap reservation file");
+        if let Some(reason) = &self.write_failure {
+            return make_rejection(reason);
         }
         if initialized {
             return make_rejection("the node is already part of a cluster");
@@ -778,7 +781,7 @@ impl BootstrapReservation {
     /// Decides whether to abandon an attempt that this node coordinates. Returns whether the attempt is abandoned, and
     /// any record that must be durable before the caller responds.
     pub fn decide_release(&self, release: ReleaseRequest, initialized: bool) -> (bool, Option<ReservationRecord>) {
-        if self.write_failed || release.coordinator != self.me.0 {
+        if self.write_failure.is_some() || release.coordinator != self.me.0 {
             return (false, None);
         }
         let current =
@@ -811,7 +814,7 @@ impl BootstrapReservation {
     /// Returns false if the attempt was already abandoned.
     pub fn begin_initialize(&mut self, attempt: &BootstrapAttempt) -> bool {
         let current = attempt.coordinator == self.me.0 && self.record.reservation.as_ref() == Some(attempt);
-        self.initializing |= current && !self.write_failed;
+        self.initializing |= current && self.write_failure.is_none();
         current && self.initializing
     }
 
@@ -823,8 +826,8 @@ impl BootstrapReservation {
     /// Decides whether this node may give up its reservation, if it has one, in order to join a cluster or form a
     /// single-node cluster. `joining` is the new value of [`ReservationRecord::joining`].
     fn decide_drop_reservation(&self, released: Option<&BootstrapAttempt>, joining: bool) -> ReservationDecision {
-        if self.write_failed {
-            return make_rejection("could not write bootstrap reservation file");
+        if let Some(reason) = &self.write_failure {
+            return make_rejection(reason);
         }
         match &self.record.reservation {
             Some(_) if self.initializing => make_rejection("the node is initializing its own cluster"),

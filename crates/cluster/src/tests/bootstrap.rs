@@ -164,7 +164,10 @@ async fn search_ends_when_the_reservation_file_cannot_be_written() {
     let error = run_bootstrap(&joiner, true, &[&leader], TEST_TIMEOUT)
         .await
         .unwrap_err();
-    assert!(matches!(error, Error::Io { .. }), "{error}");
+    let Error::Io { source, .. } = error else {
+        panic!("unexpected error: {error}");
+    };
+    assert!(source.to_string().contains("Is a directory"), "{source}");
 }
 
 #[tokio::test]

@@ -202,7 +202,7 @@ fn joining_waits_for_the_release_of_a_reservation() {
 #[test]
 fn requests_are_rejected_after_reservation_file_write_fails() {
     let mut reservation = BootstrapReservation::new(NodeId(2), ReservationRecord::default());
-    reservation.mark_write_failed();
+    reservation.mark_write_failed("disk full".to_owned());
     assert!(is_rejected(&reservation.decide_reservation(
         &make_attempt(1, &[1, 2]),
         false,
