@@ -67,13 +67,12 @@ impl Clock for CountingClock {
     }
 }
 
-/// A deterministic random number generator. Its numbers are odd, because a node with [`Runner::Inline`] simulates an
-/// interrupted request for some even numbers, and the resulting rollbacks would dominate the count.
+/// A deterministic random number generator.
 struct CountingRandom(AtomicU64);
 
 impl Random for CountingRandom {
     fn next(&self) -> u64 {
-        self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed) | 1
+        self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
     }
 }
 

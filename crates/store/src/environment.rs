@@ -94,6 +94,12 @@ pub trait Clock: Send + Sync + 'static {
     fn simulated_apply_delay(&self) -> Duration {
         Duration::ZERO
     }
+
+    /// Decides from the arbitrary number `random` whether a request is treated as slow, and is therefore interrupted for
+    /// delaying the earlier requests of its batch. Always false outside the simulator and tests.
+    fn simulates_slow_request(&self, _random: u64) -> bool {
+        false
+    }
 }
 
 /// A source of random numbers, e.g. for node identities and for the seed of SQL's `random()` in each write.

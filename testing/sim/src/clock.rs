@@ -91,6 +91,10 @@ impl Clock for MachineClock {
     fn simulated_apply_delay(&self) -> Duration {
         self.apply_time
     }
+
+    fn simulates_slow_request(&self, random: u64) -> bool {
+        random.is_multiple_of(16)
+    }
 }
 
 /// Returns the time on a perfect clock, in microseconds since the Unix epoch.

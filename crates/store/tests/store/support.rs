@@ -129,6 +129,10 @@ impl Clock for WallClock {
     fn simulated_apply_delay(&self) -> Duration {
         *self.0.apply_delay.lock()
     }
+
+    fn simulates_slow_request(&self, random: u64) -> bool {
+        random.is_multiple_of(16)
+    }
 }
 
 struct CounterRandom(AtomicU64);

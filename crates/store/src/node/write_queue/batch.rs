@@ -32,9 +32,6 @@ const SHARED_REQUEST_TIME_MAX: Duration = Duration::from_millis(50);
 /// all of its entries together.
 const BATCH_BYTES_MAX: usize = 192 * 1024;
 
-/// In the simulator, one in this many requests is interrupted for delaying the earlier requests of its batch.
-const SIMULATED_PREEMPTION_ODDS: u64 = 16;
-
 /// A request that is ready to be proposed.
 pub(super) struct BatchItem {
     pub ticket: Ticket,
@@ -176,7 +173,12 @@ impl BatchBuilder {
     /// Returns the number of [`Interrupt::poll`] calls after which the simulator interrupts the request. Virtual time
     /// does not pass inside a statement, so each call counts as one millisecond of the request's timeout.
     fn simulated_polls_max(&self, running: &RunningRequest) -> u32 {
-        if running.is_preemptible && self.environment.random.next().is_multiple_of(SIMULATED_PREEMPTION_ODDS) {
+        if running.is_preemptible
+            && self
+                .environment
+                .clock
+                .simulates_slow_request(self.environment.random.next())
+        {
             return 1;
         }
         u32::try_from(running.time_max.as_millis()).unwrap_or(u32::MAX).max(1)
