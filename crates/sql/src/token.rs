@@ -163,6 +163,10 @@ pub fn tokenize(sql: &str) -> Tokens<'_> {
 impl<'q> Tokens<'q> {
     /// Returns the remaining text, starting at the next token.
     pub fn rest(&self) -> &'q str {
+        // Most statements start with a keyword, which does not have to be scanned.
+        if self.0.as_bytes().first().is_some_and(u8::is_ascii_alphabetic) {
+            return self.0;
+        }
         let next = lex(self.0).find(|token| !token.kind.is_blank());
         next.map_or("", |token| &self.0[token.start..])
     }
@@ -175,7 +179,10 @@ impl<'q> Tokens<'q> {
 
     /// Like [`Self::accept`], but does not match a quoted token, which is never a keyword.
     pub fn accept_keyword(&mut self, keyword: &str) -> bool {
-        self.accept_if(|next| next.eq_ignore_ascii_case(keyword))
+        // Compare the prefix first, which rejects most tokens without scanning them.
+        let prefix = self.rest().get(..keyword.len());
+        prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case(keyword))
+            && self.accept_if(|next| next.len() == keyword.len())
     }
 
     /// Consumes the next token if it satisfies `is_match`. Returns whether the token was consumed.
@@ -211,7 +218,8 @@ pub fn is_one_of(word: &str, keywords: &[&str]) -> bool {
 
 /// Returns whether the first token of `sql` is one of `keywords`, ignoring case.
 pub fn begins_with(sql: &str, keywords: &[&str]) -> bool {
-    tokenize(sql).next().is_some_and(|first| is_one_of(first, keywords))
+    let mut tokens = tokenize(sql);
+    keywords.iter().any(|keyword| tokens.accept_keyword(keyword))
 }
 
 /// Returns whether `word` occurs in `sql` outside comments and quotes, ignoring case.

@@ -88,7 +88,7 @@ impl<'q> AlterColumn<'q> {
     /// ALTER COLUMN.
     pub(crate) fn parse(text: &'q str) -> Option<(Self, &'q str)> {
         let mut words = sql::tokenize(text);
-        if !(words.accept("ALTER") && words.accept("TABLE")) {
+        if !(words.accept_keyword("ALTER") && words.accept_keyword("TABLE")) {
             return None;
         }
         let mut table = words.next()?;
