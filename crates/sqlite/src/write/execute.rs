@@ -34,7 +34,7 @@ use command::request::{
     WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::error::Error;
 use crate::ffi::connection;
@@ -862,13 +862,13 @@ impl StatementFailure {
 /// The hash covers affected row counts, last rowids, error codes and RETURNING rows. Error messages and query results
 /// are excluded, because they can differ between replicas with identical content.
 pub(crate) struct EffectHash {
-    hash: Xxh3,
+    hash: Xxh3Default,
 }
 
 impl EffectHash {
     /// Starts from the hash of all previous entries.
     pub(crate) fn new(before: u64) -> Self {
-        let mut hash = Xxh3::new();
+        let mut hash = Xxh3Default::new();
         hash.update(&before.to_le_bytes());
         Self { hash }
     }

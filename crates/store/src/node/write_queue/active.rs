@@ -58,7 +58,7 @@ impl Node {
     pub fn active_writes(&self) -> Vec<ActiveWrite> {
         let state = self.inner.write_queue.state.lock();
         let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
-        let describe = |(ticket, request): (&Ticket, &Request)| {
+        let describe = |(ticket, request): (&Ticket, &Box<Request>)| {
             let sql = match &request.command.action {
                 Some(CommandAction::Load(_)) => "(load)".to_owned(),
                 _ => join_sql(request.command.statements()),

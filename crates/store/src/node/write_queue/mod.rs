@@ -101,7 +101,8 @@ pub(crate) struct WriteQueue {
 
 #[derive(Default)]
 struct QueueState {
-    requests: BTreeMap<Ticket, Request>,
+    /// Boxed, because the map moves its values on most insertions and removals.
+    requests: BTreeMap<Ticket, Box<Request>>,
     /// Requests that have not started yet.
     waiting: BTreeSet<Ticket>,
     /// Requests from a discarded batch, which run before `waiting`. May contain requests that have since completed.
@@ -414,7 +415,7 @@ impl Node {
             if state.requests.len() >= REQUESTS_MAX {
                 return (Err(QUEUE_FULL_ERROR), request.command);
             }
-            state.requests.insert(ticket, request);
+            state.requests.insert(ticket, Box::new(request));
             state.waiting.insert(ticket);
         }
         queue.submitted_count.fetch_add(1, Ordering::Relaxed);
@@ -479,11 +480,12 @@ fn has_own_key(command: &Command) -> bool {
 /// into smaller writes, such as CREATE INDEX. Such a statement has no default timeout.
 fn is_single_maintenance_statement(text: &str) -> bool {
     let mut words = sql::tokenize(text);
-    let is_maintenance = if words.accept("CREATE") {
+    let verb = words.next().unwrap_or_default();
+    let is_maintenance = if verb.eq_ignore_ascii_case("CREATE") {
         words.accept("UNIQUE");
         words.accept("INDEX")
     } else {
-        sql::begins_with(text, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
+        sql::is_one_of(verb, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
     };
     is_maintenance && words.skip_while(|word| *word != ";").all(|word| word == ";")
 }
