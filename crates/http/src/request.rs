@@ -511,7 +511,7 @@ impl RequestBody {
 
     /// Returns the next bytes, or `None` at the end of the body or after an error.
     pub async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
-        while let Some(incoming) = &mut self.incoming {
+        while let Some(incoming) = self.incoming.as_mut().filter(|incoming| !incoming.is_end_stream()) {
             let began = Instant::now();
             let Ok(frame) = timeout(self.stall_timer.time_left(), incoming.frame()).await else {
                 self.incoming = None;

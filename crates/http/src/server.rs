@@ -279,8 +279,8 @@ fn handle_request(
         .query()
         .is_some_and(|query| query.split('&').any(|pair| pair.starts_with("ticket=")));
     let suppress_challenge = has_ticket
-        || request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
-    let is_preflight = request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS) && allow_origin.is_some();
+        || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key("x-quorlite-console");
+    let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
     let mut request = request.map(|body| request::RequestBody::wrap(body, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
         request.extensions_mut().insert(busy.clone());
@@ -312,10 +312,10 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
     let mut http_response = Response::new(response.payload);
     *http_response.status_mut() = status;
     let headers = http_response.headers_mut();
-    headers.insert(X_RQLITE_VERSION.clone(), HeaderValue::from_static(VERSION));
+    headers.insert(X_RQLITE_VERSION.clone(), const { HeaderValue::from_static(VERSION) });
     headers.insert(
         header::ACCESS_CONTROL_ALLOW_METHODS,
-        HeaderValue::from_static("OPTIONS, GET, POST"),
+        const { HeaderValue::from_static("OPTIONS, GET, POST") },
     );
     let allowed_headers = if state.service.access().is_enabled() {
         headers.insert(
@@ -326,14 +326,11 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
             header::ACCESS_CONTROL_ALLOW_CREDENTIALS,
             HeaderValue::from_static("true"),
         );
-        "Content-Type, Authorization"
+        const { HeaderValue::from_static("Content-Type, Authorization") }
     } else {
-        "Content-Type"
+        const { HeaderValue::from_static("Content-Type") }
     };
-    headers.insert(
-        header::ACCESS_CONTROL_ALLOW_HEADERS,
-        HeaderValue::from_static(allowed_headers),
-    );
+    headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed_headers);
     if let Some(origin) = allow_origin {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         let exposed = HeaderValue::from_static(CORS_RESPONSE_HEADERS);

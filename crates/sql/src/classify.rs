@@ -168,7 +168,8 @@ impl<'q> Pragma<'q> {
         })
     }
 
-    fn kind(&self) -> StatementKind {
+    /// Returns what [`classify`] returns for this statement.
+    pub fn kind(&self) -> StatementKind {
         if self.name == "db_timeout" {
             let milliseconds = self.value.map(str::parse).transpose().ok().filter(|_| self.is_exact);
             return milliseconds.map_or(StatementKind::Other, StatementKind::Timeout);

@@ -123,7 +123,8 @@ async fn run_in_session(
     if is_in_transaction && sql.key.is_some() && keyed.is_none() {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
     }
-    let warnings = match is_in_transaction || transaction::has_session(request) {
+    let has_session = transaction::has_session(request);
+    let warnings = match is_in_transaction || has_session {
         true => Vec::new(),
         false => pragma_warnings(request, &sql.statements),
     };
@@ -176,7 +177,10 @@ async fn run_in_session(
         }
         Err(error) => error_response(request, &error),
     };
-    transaction::with_session_headers(request, response, &session.state)
+    match has_session {
+        true => transaction::with_session_headers(response, &session.state),
+        false => response,
+    }
 }
 
 /// Parses the queries of a read request. They come from the `q` parameter of a GET request, and from the body
@@ -263,7 +267,7 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
 ///
 /// Returns one element per statement. The element is `None` if the statement sets the pragma to its default value.
 fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
-    let setting = |statement: &Statement| match sql::classify(&statement.sql) {
+    let setting = |statement: &Statement| match sql::Pragma::parse(&statement.sql)?.kind() {
         StatementKind::Set(setting, is_on) => Some((setting, is_on)),
         _ => None,
     };

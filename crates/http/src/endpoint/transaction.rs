@@ -151,17 +151,15 @@ pub fn parse_session(request: &ApiRequest) -> Result<SessionState, Box<ApiRespon
     Ok(state)
 }
 
-/// If `request` belongs to a session, adds the headers that the client must send with its next request.
-pub fn with_session_headers(request: &ApiRequest, mut response: ApiResponse, state: &SessionState) -> ApiResponse {
-    if has_session(request) {
-        let token = state
-            .transaction()
-            .map(|token| (&TRANSACTION_HEADER, token.to_string()));
-        for (name, text) in [(&SESSION_HEADER, state.to_string())].into_iter().chain(token) {
-            // Both values are Base64 or hexadecimal, so they are valid header values.
-            let header = HeaderValue::try_from(text).ok().map(|value| (name.clone(), value));
-            response.headers.get_or_insert_default().extend(header);
-        }
+/// Adds the headers that the client must send with the next request of its session.
+pub fn with_session_headers(mut response: ApiResponse, state: &SessionState) -> ApiResponse {
+    let token = state
+        .transaction()
+        .map(|token| (&TRANSACTION_HEADER, token.to_string()));
+    for (name, text) in [(&SESSION_HEADER, state.to_string())].into_iter().chain(token) {
+        // Both values are Base64 or hexadecimal, so they are valid header values.
+        let header = HeaderValue::try_from(text).ok().map(|value| (name.clone(), value));
+        response.headers.get_or_insert_default().extend(header);
     }
     response
 }

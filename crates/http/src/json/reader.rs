@@ -506,10 +506,12 @@ impl<'a> Scanner<'a> {
     /// Returns the text from `begin` up to the next quote or backslash, and the position of that character.
     fn scan_unescaped_text(&self, begin: usize) -> Result<(&'a str, usize), ParseError> {
         let rest = &self.text.as_bytes()[begin..];
-        match rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20)) {
-            Some(length) if rest[length] >= 0x20 => Ok((&self.text[begin..begin + length], begin + length)),
-            Some(_) | None => Err(ParseError::Json),
+        let length = memchr::memchr2(b'"', b'\\', rest).ok_or(ParseError::Json)?;
+        // Control characters must be escaped. Unlike `any`, `fold` compiles to vector instructions.
+        if rest[..length].iter().fold(false, |found, byte| found | (*byte < 0x20)) {
+            return Err(ParseError::Json);
         }
+        Ok((&self.text[begin..begin + length], begin + length))
     }
 
     /// Reads an escape sequence and appends its character to `text`.

@@ -80,8 +80,8 @@ const BUFFERED_RESPONSES_MAX: usize = 16;
 
 /// Returns whether a request is a WebSocket upgrade.
 pub fn is_upgrade(head: &Parts) -> bool {
-    let upgrade = head.headers.get(UPGRADE).map(HeaderValue::as_bytes);
-    head.method == Method::GET && upgrade.is_some_and(|upgrade| upgrade.eq_ignore_ascii_case(b"websocket"))
+    let is_websocket = |protocol: &HeaderValue| protocol.as_bytes().eq_ignore_ascii_case(b"websocket");
+    head.method == Method::GET && head.headers.get(UPGRADE).is_some_and(is_websocket)
 }
 
 /// Accepts a WebSocket upgrade request. The client authenticates later, with the first message that it sends on the
