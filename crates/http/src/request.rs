@@ -17,7 +17,7 @@ use common::duration;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
-use hyper::{HeaderMap, Method, StatusCode, Uri};
+use hyper::{HeaderMap, Method, StatusCode, Uri, Version};
 use memory::{Exhausted, Reservation, Share};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
@@ -445,6 +445,9 @@ pub enum BodyError {
     /// The connection failed, or the body does not match its declared framing.
     #[error("could not read request body: {0}")]
     Broken(#[from] hyper::Error),
+    /// The client reset its HTTP/2 stream before the end of the body.
+    #[error("could not read request body: the stream was reset before the end of the body")]
+    Reset,
     /// The client is sending too slowly or has stopped sending.
     #[error(
         "could not read request body: received fewer than {PROGRESS_BYTES_MIN} bytes within {0:?}; increase \
@@ -464,6 +467,7 @@ pub enum BodyError {
 pub struct RequestBody {
     /// `None` after the end of the body or an error.
     incoming: Option<Incoming>,
+    version: Version,
     stall_timer: StallTimer,
     busy: BusyGuard,
 }
@@ -494,7 +498,7 @@ impl RequestBody {
     /// Wraps `incoming`, or returns `None` if the body is empty. The returned body keeps a clone of `busy`, which
     /// prevents the connection from being closed as idle while the body exists. Reading fails if the client stalls for
     /// longer than `stall_max`. The body is boxed to keep [`ApiRequest`] small.
-    pub fn wrap(incoming: Incoming, stall_max: Duration, busy: &BusyGuard) -> Option<Box<Self>> {
+    pub fn wrap(incoming: Incoming, version: Version, stall_max: Duration, busy: &BusyGuard) -> Option<Box<Self>> {
         let stall_timer = StallTimer {
             stall_max,
             waited: Duration::ZERO,
@@ -503,6 +507,7 @@ impl RequestBody {
         (!incoming.is_end_stream()).then(|| {
             Box::new(Self {
                 incoming: Some(incoming),
+                version,
                 stall_timer,
                 busy: busy.clone(),
             })
@@ -528,6 +533,12 @@ impl RequestBody {
                 Some(Err(error)) => {
                     self.incoming = None;
                     return Err(error.into());
+                }
+                // hyper reports RST_STREAM with the code NO_ERROR as the end of the body. Accepting such a body would
+                // execute a prefix of the SQL, e.g. a DELETE without its WHERE clause.
+                None if self.version == Version::HTTP_2 && !incoming.is_end_stream() => {
+                    self.incoming = None;
+                    return Err(BodyError::Reset);
                 }
                 None => self.incoming = None,
             }
@@ -772,7 +783,7 @@ impl Utf8Validator {
 /// Builds the error response for a request whose body could not be read. No part of the request was executed.
 pub fn body_error(error: BodyError) -> ApiResponse {
     let status = match error {
-        BodyError::Broken(_) => StatusCode::BAD_REQUEST,
+        BodyError::Broken(_) | BodyError::Reset => StatusCode::BAD_REQUEST,
         BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
     };
     ApiResponse::failure(status, error)

@@ -281,7 +281,8 @@ fn handle_request(
     let suppress_challenge = has_ticket
         || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key("x-quorlite-console");
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
-    let mut request = request.map(|body| request::RequestBody::wrap(body, stall_timeout(&state), &busy));
+    let version = request.version();
+    let mut request = request.map(|body| request::RequestBody::wrap(body, version, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
         request.extensions_mut().insert(busy.clone());
     }
