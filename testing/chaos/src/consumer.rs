@@ -82,20 +82,26 @@ impl ChangeFeedConsumer {
         self
     }
 
-    /// Consumes changes through log entry `index`, which must be the last write. Then compares the consumer's copy with
-    /// the first node's contents.
-    pub fn catch_up_and_verify(mut self, index: u64) -> Result<()> {
+    /// Consumes changes through at least log entry `index`. Then compares the consumer's copy with the first node's
+    /// contents at the same entry.
+    pub fn catch_up_and_verify(mut self, mut index: u64) -> Result<()> {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-        while self.copy.as_ref().is_none_or(|copy| copy.index < index) {
+        let (copy, expected) = loop {
+            if let Some(copy) = self.copy.as_ref().filter(|copy| copy.index >= index) {
+                let expected = self.read_snapshot(0, copy.index)?;
+                if expected.index <= copy.index {
+                    break (copy, expected);
+                }
+                // A write whose client has timed out can still be committed after the round's last write.
+                index = expected.index;
+            }
             let is_late = Instant::now() > deadline;
             anyhow::ensure!(!is_late, "timed out waiting for the changes through entry {index}");
             self.consume_from_random_node(Duration::from_secs(5), index);
             if self.round.suite.has_failed() {
                 return Ok(());
             }
-        }
-        let expected = self.read_snapshot(0, index)?;
-        let copy = self.copy.context("the consumer has no copy")?;
+        };
         if let Some((row, _)) =
             find_difference(&copy.rows, &expected.rows).or_else(|| find_difference(&expected.rows, &copy.rows))
         {
