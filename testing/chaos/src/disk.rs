@@ -63,6 +63,8 @@ pub struct FaultyDisk {
     shadow: PathBuf,
     faults_path: PathBuf,
     faults: File,
+    /// The file that the node reads instead of the kernel's boot ID. It changes with each power loss.
+    boot_id_path: PathBuf,
     library: PathBuf,
     ignore_fsync: Option<String>,
     /// Whether the disk is a separate file system.
@@ -95,11 +97,14 @@ impl FaultyDisk {
         std::fs::create_dir_all(mount.join("disk"))?;
         std::fs::write(&faults_path, [0; FAULT_FILE_BYTES as usize])?;
         let faults = OpenOptions::new().read(true).write(true).open(&faults_path)?;
+        let boot_id_path = dir.join(name).join("boot-id");
+        std::fs::write(&boot_id_path, "0")?;
         Ok(FaultyDisk {
             mount,
             shadow,
             faults_path,
             faults,
+            boot_id_path,
             library: library.to_owned(),
             ignore_fsync,
             is_dedicated,
@@ -124,14 +129,17 @@ impl FaultyDisk {
             ("POWERLOSS_ROOT", text(&self.root())),
             ("POWERLOSS_SHADOW", text(&self.shadow)),
             ("POWERLOSS_FAULTS", text(&self.faults_path)),
+            ("POWERLOSS_BOOT_ID", text(&self.boot_id_path)),
         ];
         variables.extend(self.ignore_fsync.clone().map(|glob| ("POWERLOSS_LIE_PATTERN", glob)));
         variables
     }
 
-    /// Simulates a power loss and returns the number of bytes lost. No process may be using the disk.
+    /// Simulates a power loss and a reboot, and returns the number of bytes lost. No process may be using the disk.
     pub fn simulate_power_loss(&self, power_loss: PowerLossMode, seed: u64) -> Result<u64> {
         self.remove_ballast()?;
+        let boot_id: u64 = std::fs::read_to_string(&self.boot_id_path)?.parse()?;
+        std::fs::write(&self.boot_id_path, (boot_id + 1).to_string())?;
         let mode = match power_loss {
             PowerLossMode::Drop => "drop",
             PowerLossMode::Mix => "mix",

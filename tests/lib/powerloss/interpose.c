@@ -15,6 +15,8 @@
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -31,7 +33,15 @@ static bool exists(int dir, const char *path) {
     return found;
 }
 
+/* A power loss is followed by a reboot. To simulate one, $POWERLOSS_BOOT_ID names a file that replaces the kernel's
+ * boot ID. */
+static const char *redirect_boot_id(const char *path) {
+    const char *replacement = strcmp(path, "/proc/sys/kernel/random/boot_id") ? NULL : getenv("POWERLOSS_BOOT_ID");
+    return replacement ? replacement : path;
+}
+
 static int open_any(int dir, const char *path, int flags, mode_t mode) {
+    path = redirect_boot_id(path);
     bool existed = !(flags & O_CREAT) || exists(dir, path);
     int fd = (int)syscall(SYS_openat, dir, path, flags, mode);
     if (fd >= 0 && (flags & O_ACCMODE) != O_RDONLY) {
