@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::write_queue::{Phase, Request, Ticket, WriteQueue};
+use crate::node::write_queue::{Phase, WriteQueue};
 
 /// Maximum length of [`ActiveWrite::sql`], in bytes.
 const SQL_BYTES_MAX: usize = 4096;
@@ -58,7 +58,7 @@ impl Node {
     pub fn active_writes(&self) -> Vec<ActiveWrite> {
         let state = self.inner.write_queue.state.lock();
         let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
-        let describe = |(ticket, request): (&Ticket, &Box<Request>)| {
+        let queued = queued.filter_map(|(ticket, request)| {
             let sql = match &request.command.action {
                 Some(CommandAction::Load(_)) => "(load)".to_owned(),
                 _ => join_sql(request.command.statements()),
@@ -71,12 +71,12 @@ impl Node {
                 is_running: request.phase == Phase::Running,
                 is_read_only: false,
             })
-        };
+        });
         let unqueued = state.unqueued.values().map(|unqueued| ActiveWrite {
             age: unqueued.listed_at.elapsed(),
             ..unqueued.write.clone()
         });
-        queued.filter_map(describe).chain(unqueued).collect()
+        queued.chain(unqueued).collect()
     }
 
     /// Cancels a write, which then fails with [`Error::WriteCanceled`]. Canceling a statement of an interactive
