@@ -10,6 +10,7 @@ import base64
 import ctypes
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -29,6 +30,8 @@ BIN_DEFAULT = ROOT / "target" / "debug" / "quorlited"
 # Below the kernel's ephemeral port range, so that no outgoing connection takes the port of a killed node before the
 # node restarts.
 PORTS = range(20000, 32000)
+# Each port is handed out once before any is reused, because a port looks free until its node has started.
+CANDIDATE_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
 
 # Flags for tests that expect the leader to change only when they kill it. With the default election timeout, a stall of
 # less than a second on a busy machine starts an election, which fails the requests that are in progress.
@@ -82,7 +85,7 @@ def wait_for(condition, what, timeout_s=30.0, poll_s=POLL_S):
 def free_ports(count):
     """Returns `count` unused TCP ports."""
     found = []
-    for port in random.sample(PORTS, len(PORTS)):
+    for port in itertools.islice(CANDIDATE_PORTS, len(PORTS)):
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
@@ -414,7 +417,11 @@ class Cluster:
                 if node.status("store.raft.state") == "Leader":
                     return node
             return None
-        return wait_for(find, "leader", timeout_s)
+        try:
+            return wait_for(find, "leader", timeout_s)
+        except Failed as error:
+            states = [f"{node.name} ({'running' if node.is_running() else 'stopped'}): {node.log_tail(5)}" for node in self.nodes]
+            raise Failed("\n".join([str(error), *states])) from error
 
     def followers(self):
         leader = self.leader()
