@@ -236,6 +236,8 @@ impl Supervisor<'_> {
                 Ok(seen) => {
                     let is_available =
                         self.is_previous_supervisor_owner(&seen) || monitor.observe_and_check_expiry(&seen, self.epoch);
+                    // Record this outside the monitor, which is reset after a failed takeover.
+                    needs_operator &= !monitor.has_seen_live_owner;
                     check_takeover_allowed(&seen, is_import && monitor.has_seen_live_owner)?;
                     if let Some(forwarder) = &forwarder {
                         // Never forward to this machine's own address. Only the forwarder listens there, so the
@@ -246,7 +248,7 @@ impl Supervisor<'_> {
                     monitor.log_owner_if_changed(&seen);
                     if is_available && seen.is_importing && is_cautious {
                         monitor.log_manual_start_required("an import was interrupted");
-                    } else if is_available && needs_operator && !monitor.has_seen_live_owner {
+                    } else if is_available && needs_operator {
                         monitor.log_manual_start_required("the cluster has lost commits");
                     } else if is_available && !self.is_cluster_behind(self.app, copy.last_row())? {
                         let owner = json!({"machine": machine_name(), "address": address, "since": unix_seconds_now()});
@@ -280,7 +282,7 @@ impl Supervisor<'_> {
             }
             if reported.is_none_or(|at| at.elapsed() > REPORT_INTERVAL) {
                 self.report_progress(&address, copy.last_key);
-                if !needs_operator || monitor.has_seen_live_owner {
+                if !needs_operator {
                     self.save_standby_state(copy.last_row());
                 }
                 reported = Some(Instant::now());

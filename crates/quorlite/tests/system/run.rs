@@ -394,6 +394,17 @@ fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
         ada.send_request("/sql/notes.db?SELECT count(*) FROM note WHERE text IN ('old', 'new')"),
         "2"
     );
+    // The standby must remember the import even if its first attempts to take over fail.
+    let fail_takeovers = "CREATE TABLE failure AS SELECT unixepoch() + 3 AS until; \
+                          CREATE TRIGGER fail BEFORE UPDATE ON quorlite_run_app \
+                          WHEN new.epoch != old.epoch AND unixepoch() < (SELECT until FROM failure) \
+                          BEGIN SELECT RAISE(ABORT, 'injected'); END";
+    let created = Command::new("curl")
+        .args(["-s", "-H", "Content-Type: text/plain", "-d", fail_takeovers])
+        .arg(format!("http://127.0.0.1:{}/db/execute?run", node.port))
+        .output();
+    let created = String::from_utf8(created.unwrap().stdout).unwrap();
+    assert!(created.contains("results") && !created.contains("error"), "{created}");
     ada.stop();
     bob.wait_for_log("is running notes");
     assert_eq!(
