@@ -334,6 +334,8 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
     while node_c.applied() < last {
         assert!(poll.tick().await < deadline, "{:?}", node_c.status());
     }
+    // The applied index advances when the received database is opened, shortly before the quarantine ends.
+    wait_for_resync(&node_c).await;
     let reason = node_c.status().health.last_quarantine;
     assert!(reason.contains("far longer than on the other voters"), "{reason}");
     cluster.assert_converged(last).await;
