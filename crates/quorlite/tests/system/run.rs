@@ -319,6 +319,21 @@ fn unknown_local_databases_require_import_or_discard() {
     assert!(kept.windows(5).any(|bytes| bytes == b"alone"));
 }
 
+/// Sends `data`, or the file that `@PATH` names, in a POST request. Returns the response body.
+fn post(node: &Node, path: &str, content_type: &str, data: &str) -> String {
+    let output = Command::new("curl")
+        .args([
+            "-s",
+            "-H",
+            &format!("Content-Type: {content_type}"),
+            "--data-binary",
+            data,
+        ])
+        .arg(format!("http://127.0.0.1:{}{path}", node.port))
+        .output();
+    String::from_utf8(output.unwrap().stdout).unwrap()
+}
+
 #[test]
 fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
     let node = Node::start();
@@ -343,23 +358,13 @@ fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
         let mut files = std::fs::read_dir(bob.dir.join(".quorlite/copy")).unwrap().flatten();
         files.any(|file| has_row(file.path()))
     });
-    let url = format!("http://127.0.0.1:{}/db/load", node.port);
-    let load = |url: &str| {
-        let args = ["-s", "-H", "Content-Type: application/octet-stream", "--data-binary"];
-        let output = Command::new("curl")
-            .args(args)
-            .arg(format!("@{backup}"))
-            .arg(url)
-            .output()
-            .unwrap();
-        String::from_utf8(output.stdout).unwrap()
-    };
-    let rejected = load(&url);
+    let load = |path| post(&node, path, "application/octet-stream", &format!("@{backup}"));
+    let rejected = load("/db/load");
     assert!(
         rejected.contains("stores the files of `quorlite run` applications"),
         "{rejected}"
     );
-    let loaded = load(&format!("{url}?force"));
+    let loaded = load("/db/load?force");
     assert!(!loaded.contains("error"), "{loaded}");
     // An idle application keeps running after the restore. Its heartbeats must not convince the standby that the
     // restored state is current. Each `status` command waits for the next heartbeat.
@@ -399,11 +404,7 @@ fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
                           CREATE TRIGGER fail BEFORE UPDATE ON quorlite_run_app \
                           WHEN new.epoch != old.epoch AND unixepoch() < (SELECT until FROM failure) \
                           BEGIN SELECT RAISE(ABORT, 'injected'); END";
-    let created = Command::new("curl")
-        .args(["-s", "-H", "Content-Type: text/plain", "-d", fail_takeovers])
-        .arg(format!("http://127.0.0.1:{}/db/execute?run", node.port))
-        .output();
-    let created = String::from_utf8(created.unwrap().stdout).unwrap();
+    let created = post(&node, "/db/execute?run", "text/plain", fail_takeovers);
     assert!(created.contains("results") && !created.contains("error"), "{created}");
     ada.stop();
     bob.wait_for_log("is running notes");
