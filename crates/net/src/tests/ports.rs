@@ -1,5 +1,6 @@
 //! Tests which addresses a port listens on.
 
+use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use socket2::SockRef;
@@ -10,6 +11,11 @@ use crate::BoundPort;
 #[tokio::test]
 async fn wildcard_address_listens_on_ipv4_and_ipv6() {
     let has_ipv6 = tokio::net::TcpListener::bind("[::1]:0").await.is_ok();
+    if !has_ipv6 {
+        // The test harness would hide the output of `eprintln!`.
+        let warning = b"warning: this machine has no IPv6 loopback address, so only IPv4 is tested\n";
+        std::io::stderr().write_all(warning).unwrap();
+    }
     for address in ["0.0.0.0:0", "[::]:0"] {
         let port = BoundPort::bind(address).await.unwrap();
         let number = port.local_addr().unwrap().port();
