@@ -1,5 +1,4 @@
-//! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`. Usage: `fixed_work
-//! WORK REQUESTS`, where `WORK` names the workload (e.g. `write`) and `REQUESTS` is the number of requests.
+//! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`.
 //!
 //! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
 //! inline, so that thread scheduling does not affect the count. All workloads share the same minimal client.
@@ -13,7 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
+use clap::Parser;
 use cluster::{PeerClient as Peers, RpcCounters};
 use http::server::{self, HttpListener};
 use http::{ApiOptions, ApiState};
@@ -300,12 +300,18 @@ async fn run_workload(work: Workload, requests: u64) -> Result<()> {
     Ok(())
 }
 
+/// Runs a deterministic workload on a single-threaded node.
+#[derive(Parser)]
+struct Arguments {
+    /// Name of the workload, e.g. `write`.
+    workload: String,
+    /// Number of requests to send.
+    requests: u64,
+}
+
 fn main() -> Result<()> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let [name, requests] = args.as_slice() else {
-        bail!("usage: fixed_work WORK REQUESTS");
-    };
-    let (work, requests) = (workload_by_name(name)?, requests.parse().context("REQUESTS")?);
+    let Arguments { workload, requests } = Arguments::parse();
+    let work = workload_by_name(&workload)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(run_workload(work, requests))
 }
