@@ -168,6 +168,11 @@ impl StateMachine {
         let wait = &self.progress.apply_wait;
         let mut backoff = RetryBackoff::new();
         loop {
+            // Raft learns only about the failures of its own calls. It keeps delivering entries after another failure,
+            // e.g. of a resync, which may have left earlier entries unapplied (invariant D4).
+            if let Some(reason) = self.progress.stopped.borrow().as_ref() {
+                return Err(io::Error::other(reason.clone()));
+            }
             let failed_batch = match self.try_apply_batch(batch, committed).await? {
                 Ok(rest) => {
                     wait.record_resume();

@@ -1,6 +1,7 @@
-//! Runs openraft's storage test suite on real files, and tests openraft's startup on a quarantined node.
+//! Runs openraft's storage test suite on real files, and tests how a quarantined node catches up.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use command::Position;
@@ -137,6 +138,17 @@ impl Fixture {
             dir,
         }
     }
+
+    /// Completes a resync with a database from the leader that contains blank entries through `last`.
+    async fn resync(&mut self, last: Position) -> io::Result<()> {
+        let pending = self.databases.begin_generation().expect("a new generation");
+        let mut leader = Applier::open(&pending.database(), self.databases.options()).expect("an empty database");
+        let blank = |index| to_apply_entry(&make_blank_entry(Position { index, ..last }));
+        let entries: Vec<_> = (0..=last.index).map(blank).collect();
+        leader.apply(&entries).expect("blank entries should apply");
+        drop(leader);
+        self.state_machine.install_resync(pending, last).await
+    }
 }
 
 #[tokio::test]
@@ -163,21 +175,43 @@ async fn node_that_starts_in_quarantine_catches_up_after_resync() {
         .expect("openraft should start on a quarantined node");
 
     // The leader's applied index is behind the commit index, e.g. because entry 8 is blocked there.
-    let pending = fixture
-        .databases
-        .begin_generation()
-        .expect("creating a generation in a temporary directory should succeed");
-    let mut leader = Applier::open(&pending.database(), fixture.databases.options())
-        .expect("the leader's empty database should open");
-    let entries: Vec<_> = (0..=7).map(|index| to_apply_entry(&blank(index))).collect();
-    leader
-        .apply(&entries)
-        .expect("blank entries should apply without errors");
-    drop(leader);
-    fixture
-        .state_machine
-        .install_resync(pending, at(7))
-        .await
-        .expect("resynced");
+    fixture.resync(at(7)).await.expect("resynced");
     assert_eq!(*fixture.progress.applied.borrow(), 9);
+}
+
+/// A resync reports its failure to the task that started it, so Raft keeps delivering entries until the process exits.
+#[tokio::test]
+async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
+    let mut fixture = Fixture::new();
+    let at = |index| Position { term: 1, index };
+    let deliver =
+        |indexes: RangeInclusive<u64>| stream::iter(indexes).map(|index| Ok((make_blank_entry(at(index)), None)));
+    fixture
+        .log
+        .blocking_append((0..=7).map(at).map(make_blank_entry))
+        .await
+        .expect("appended");
+    let generation = fixture.databases.current().number();
+    fixture.progress.health.quarantine.enter(generation, "for this test");
+    fixture.state_machine.apply(deliver(0..=9)).await.expect("dropped");
+    fixture
+        .resync(at(7))
+        .await
+        .expect_err("entries 8 and 9 are not in the log");
+
+    let error = fixture
+        .state_machine
+        .apply(deliver(10..=10))
+        .await
+        .expect_err("the node has stopped");
+    assert!(
+        error.to_string().contains("could not apply entries after resync"),
+        "{error}"
+    );
+    let (applied, _) = fixture
+        .state_machine
+        .applied_state()
+        .await
+        .expect("the apply thread should not have panicked");
+    assert_eq!(applied, Some(log_id(at(7))));
 }
