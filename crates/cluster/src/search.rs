@@ -404,6 +404,11 @@ const OTHER_CLUSTER_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can
 /// happen when an address is reassigned or two clusters share a configuration. Runs until it is aborted.
 pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
+    // A node that has just joined learns its cluster ID only with the first membership that it receives. Until then, its
+    // own cluster would look like another one.
+    while node.cluster_id() == 0 {
+        tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+    }
     let mut reported = String::new();
     loop {
         // The `TargetSource` implementation reports lookup failures itself.

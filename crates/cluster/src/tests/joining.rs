@@ -1,17 +1,23 @@
 //! Tests joining a cluster: redirects, retries and rejections.
 
+use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use command::entry::ExtensionId;
+use net::BoxFuture;
 use service::route::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
+use store::Node;
 use store::member::{Peer, RemovalPolicy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 
 use super::{TestNode, make_peer, start_cluster, wait_until, with_timeout};
 use crate::join::{self, JoinOptions};
 use crate::message::JoinRequest;
+use crate::search::{self, TargetSource};
 use crate::secret::SecretRecord;
 use crate::{Error, FormationPlan};
 
@@ -63,6 +69,28 @@ fn make_voter_join_request(peer: &Peer) -> JoinRequest {
 
 fn member_names(node: &TestNode) -> Vec<String> {
     node.node.members().into_iter().map(|member| member.peer.name).collect()
+}
+
+/// Reports the node's cluster ID at each address lookup.
+struct ReportingTargets(Node, mpsc::UnboundedSender<u64>);
+
+impl TargetSource for ReportingTargets {
+    fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
+        self.1.send(self.0.cluster_id()).unwrap();
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+#[tokio::test]
+async fn check_for_other_clusters_waits_until_the_node_knows_its_own_cluster() {
+    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let (sender, mut lookups) = mpsc::unbounded_channel();
+    let targets = Arc::new(ReportingTargets(joiner.node.clone(), sender));
+    let (node, client, service) = (joiner.node.clone(), joiner.client.clone(), joiner.service.clone());
+    let watching = tokio::spawn(search::watch_other_clusters(node, client, service, targets));
+    join_ok(&joiner, &leader).await;
+    assert_eq!(with_timeout(lookups.recv()).await, Some(leader.node.cluster_id()));
+    watching.abort();
 }
 
 #[tokio::test]
