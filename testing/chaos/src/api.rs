@@ -74,8 +74,7 @@ impl FaultSuite {
     /// that the change is committed. Health alone is not enough, because a voter that only the leader knows about does
     /// not count toward a quorum yet.
     pub fn probe_cluster_stability(&self) -> bool {
-        let write = [Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")];
-        self.is_healthy() && self.write_with_retry(&write, Instant::now()).is_ok() && self.is_healthy()
+        self.is_healthy() && self.write_marker(Instant::now()).is_ok() && self.is_healthy()
     }
 
     /// Describes the state of each node for an error message.
@@ -95,6 +94,15 @@ impl FaultSuite {
             )
         };
         (0..self.nodes.len()).map(describe_node).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Inserts a row that no checker examines, and returns the write's log index. The write follows every entry that is
+    /// already committed, and appears in the change feed.
+    pub fn write_marker(&self, deadline: Instant) -> Result<u64> {
+        self.write_with_retry(
+            &[Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")],
+            deadline,
+        )
     }
 
     /// Sends a write to the nodes in round-robin order until one accepts it or `deadline` passes, and returns the

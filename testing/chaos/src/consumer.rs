@@ -92,8 +92,9 @@ impl ChangeFeedConsumer {
                 if expected.index <= copy.index {
                     break (copy, expected);
                 }
-                // A write whose client has timed out can still be committed after the round's last write.
-                index = expected.index;
+                // Another entry was committed, e.g. a verification or a write whose client had timed out. The feed
+                // reports an entry without row changes only in its next heartbeat, so follow the entry with a write.
+                index = self.round.suite.write_marker(deadline)?;
             }
             let is_late = Instant::now() > deadline;
             anyhow::ensure!(!is_late, "timed out waiting for the changes through entry {index}");

@@ -8,7 +8,6 @@ use checkers::checker;
 use checkers::history::FinalState;
 use checkers::json::{integer_column, parse_list_items, parse_log_row, unsigned_column, values_by_id};
 use checkers::workload::make_statement;
-use command::request::Statement;
 
 use crate::api::RETRY_INTERVAL;
 use crate::consumer::ChangeFeedConsumer;
@@ -50,8 +49,7 @@ impl Round {
             .counts
             .record_max("longest recovery, ms", u64::try_from(begin.elapsed().as_millis())?);
         std::thread::sleep(REQUEST_DRAIN_TIME.saturating_sub(begin.elapsed()));
-        let last = [Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")];
-        let index = match suite.write_with_retry(&last, deadline) {
+        let index = match suite.write_marker(deadline) {
             Ok(index) => index,
             Err(error) => {
                 suite.fail(format!(
