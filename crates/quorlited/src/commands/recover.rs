@@ -14,6 +14,7 @@ use std::fs;
 use std::io::{self, BufRead, Write};
 use std::path::{Path, PathBuf};
 
+use common::config_file::{ConfigObject, ConfigResult};
 use serde_json::{Value, json};
 use store::apply::Position;
 use store::member::{ClusterMember, RecoveryMember};
@@ -165,48 +166,49 @@ fn write_peers_file(dir: &Path, name: &str, address: &str, discard_from: Option<
 }
 
 /// Parses and validates the contents of `peers.json`.
-fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
+fn parse_peers_file(bytes: &[u8]) -> ConfigResult<Vec<RecoveryMember>> {
     let value: Value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
     let list = value.as_array().ok_or("expected a JSON array of nodes")?;
     let mut members: Vec<RecoveryMember> = Vec::new();
     for entry in list {
-        let text = |key: &str| entry[key].as_str().filter(|text| !text.is_empty());
-        let name = text("id").ok_or_else(|| format!("{entry} has no \"id\""))?;
-        let addr = text("address").ok_or_else(|| format!("node {name} has no \"address\""))?;
-        if addr.contains("://") || split_address(addr).is_none() {
-            return Err(format!("the address of node {name} must be host:port, not {addr}"));
+        let member = parse_member(entry).map_err(|reason| format!("invalid node {entry}: {reason}"))?;
+        if member.discard_from.is_some() && list.len() > 1 {
+            return Err("`discard_from` requires a single node; use quorlited recover --discard-from".to_owned());
         }
-        let is_replica = match &entry["non_voter"] {
-            Value::Null => false,
-            Value::Bool(is_replica) => *is_replica,
-            other => {
-                return Err(format!(
-                    "\"non_voter\" of node {name} must be true or false, not {other}"
-                ));
-            }
-        };
-        let discard_from = match &entry["discard_from"] {
-            Value::Null => None,
-            first => match (first["term"].as_u64(), first["index"].as_u64(), list.len()) {
-                (Some(term), Some(index), 1) => Some(Position { term, index }),
-                _ => return Err("\"discard_from\" is invalid; use quorlited recover --discard-from".to_owned()),
-            },
-        };
-        if let Some(duplicate) = members.iter().find(|known| known.name == name || known.address == addr) {
-            return Err(format!(
-                "nodes {} and {name} have the same id or address",
-                duplicate.name
-            ));
+        let is_duplicate = |known: &&RecoveryMember| known.name == member.name || known.address == member.address;
+        if let Some(RecoveryMember { name, .. }) = members.iter().find(is_duplicate) {
+            return Err(format!("nodes {name} and {} have the same id or address", member.name));
         }
-        members.push(RecoveryMember {
-            name: name.to_owned(),
-            address: addr.to_owned(),
-            voter: !is_replica,
-            discard_from,
-        });
+        members.push(member);
     }
     if !members.iter().any(|member| member.voter) {
         return Err("at least one voter is required".to_owned());
     }
     Ok(members)
+}
+
+/// Parses one node in `peers.json`, and logs a warning for each unknown field.
+fn parse_member(entry: &Value) -> ConfigResult<RecoveryMember> {
+    let fields = ConfigObject::parse(&entry.to_string())?;
+    // A node ID must match `-node-id` exactly, so it is not trimmed.
+    let name = fields.raw_string("id")?.ok_or("`id` is missing or empty")?;
+    let address = fields.required_string("address")?;
+    if address.contains("://") || split_address(&address).is_none() {
+        return Err("`address` must be host:port".to_owned());
+    }
+    let voter = !fields.flag("non_voter")?;
+    let discard_from = match fields.object("discard_from")? {
+        None => None,
+        Some(position) => match (position.count("term")?, position.count("index")?) {
+            (Some(term), Some(index)) => Some(Position { term, index }),
+            _ => return Err("`discard_from` is incomplete; use quorlited recover --discard-from".to_owned()),
+        },
+    };
+    fields.log_warnings(PEERS_FILE);
+    Ok(RecoveryMember {
+        name,
+        address,
+        voter,
+        discard_from,
+    })
 }

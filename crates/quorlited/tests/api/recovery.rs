@@ -148,6 +148,22 @@ async fn peers_file_moves_all_nodes_to_new_addresses() {
 }
 
 #[tokio::test]
+async fn misspelled_field_in_peers_file_is_reported() {
+    let (_temp_dir, dir) = temp_data_dir();
+    TestServer::start(&dir, &["-node-id", "n1"]).await.stop().await;
+    let addresses = Addresses::free();
+    let members = format!(
+        r#"[{{"id": "n1", "address": "{}", "nonvoter": false}}]"#,
+        addresses.raft
+    );
+    std::fs::write(dir.join("raft/peers.json"), members).unwrap();
+    let node = TestServer::spawn(&dir, &addresses, &["-node-id", "n1"]);
+    node.wait_ready().await;
+    node.wait_for_log("unknown field `nonvoter`; did you mean `non_voter`?")
+        .await;
+}
+
+#[tokio::test]
 async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     let mut cluster = TestCluster::form_with(&["-raft-reap-node-timeout", "4s"]).await;
     drop(cluster.nodes.pop());
