@@ -33,7 +33,7 @@ pub enum Command {
         /// What to print: the man page, or the completion script for a shell.
         #[arg(value_parser = ["man", "bash", "zsh", "fish"])]
         format: String,
-        /// Print the man page of this subcommand.
+        /// Print the man page of this subcommand, e.g. migrate or run-status.
         subcommand: Option<String>,
     },
     Migrate(migrate::MigrateArguments),
@@ -101,7 +101,11 @@ fn generate(format: &str, subcommand: Option<&str>) -> anyhow::Result<ExitCode> 
         (Err(_), Some(name)) => {
             command.build();
             let unknown = || UsageError(format!("unknown subcommand {name:?}; see quorlite --help"));
-            clap_mangen::Man::new(command.find_subcommand(name).ok_or_else(unknown)?.clone()).render(&mut text)?;
+            let page = format!("quorlite-{name}");
+            let nested = command.get_subcommands().flat_map(clap::Command::get_subcommands);
+            let mut subcommands = command.get_subcommands().chain(nested);
+            let found = subcommands.find(|subcommand| subcommand.get_display_name() == Some(&page));
+            clap_mangen::Man::new(found.ok_or_else(unknown)?.clone()).render(&mut text)?;
         }
     }
     io::stdout().write_all(&text)?;

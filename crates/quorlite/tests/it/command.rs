@@ -127,6 +127,10 @@ fn generates_man_pages_and_completion_scripts() {
             "man migrate",
             ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
         ),
+        (
+            "man run-status",
+            ["quorlite\\-run\\-status", "quorlite run status", "\\-\\-help"],
+        ),
     ] {
         let text = String::from_utf8(run_quorlite(&format!("generate {line}")).stdout).unwrap();
         assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
