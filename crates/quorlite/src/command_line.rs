@@ -1,6 +1,5 @@
 //! The complete command line of `quorlite`, from which clap also generates the man pages and completion scripts.
 
-use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
@@ -28,14 +27,7 @@ pub struct CommandLine {
 #[derive(Subcommand)]
 pub enum Command {
     Bench(bench::BenchOptions),
-    /// Print a man page or a tab completion script.
-    Generate {
-        /// What to print: the man page, or the completion script for a shell.
-        #[arg(value_parser = ["man", "bash", "zsh", "fish"])]
-        format: String,
-        /// Print the man page of this subcommand, e.g. migrate or run-status.
-        subcommand: Option<String>,
-    },
+    Generate(cli_docs::GenerateArguments),
     Migrate(migrate::MigrateArguments),
     Proxy(proxy::ProxyArguments),
     RollingRestart(admin::RestartArguments),
@@ -53,7 +45,10 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
     reject_single_dash(args)?;
     match parsed.unwrap_or_else(|error| error.exit()).command {
         Some(Command::Bench(options)) => bench::main(options),
-        Some(Command::Generate { format, subcommand }) => generate(&format, subcommand.as_deref()),
+        Some(Command::Generate(arguments)) => {
+            arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
+            Ok(ExitCode::SUCCESS)
+        }
         Some(Command::Migrate(arguments)) => migrate::main(&arguments),
         Some(Command::Proxy(arguments)) => proxy::main(&arguments),
         Some(Command::RollingRestart(arguments)) => admin::run_rolling_restart_command(&arguments),
@@ -89,25 +84,4 @@ fn reject_single_dash(args: &[String]) -> Result<(), UsageError> {
         Some(name) => Err(UsageError(format!("unknown option -{name}; did you mean --{name}?"))),
         None => Ok(()),
     }
-}
-
-/// Runs `quorlite generate`. `format` is `man` or the name of a shell.
-fn generate(format: &str, subcommand: Option<&str>) -> anyhow::Result<ExitCode> {
-    let (mut command, mut text) = (CommandLine::command(), Vec::new());
-    match (format.parse::<clap_complete::Shell>(), subcommand) {
-        (Ok(shell), None) => clap_complete::generate(shell, &mut command, "quorlite", &mut text),
-        (Ok(_), Some(_)) => return Err(UsageError("only `generate man` takes a subcommand".to_owned()).into()),
-        (Err(_), None) => clap_mangen::Man::new(command.after_long_help(shell::manual_text())).render(&mut text)?,
-        (Err(_), Some(name)) => {
-            command.build();
-            let unknown = || UsageError(format!("unknown subcommand {name:?}; see quorlite --help"));
-            let page = format!("quorlite-{name}");
-            let nested = command.get_subcommands().flat_map(clap::Command::get_subcommands);
-            let mut subcommands = command.get_subcommands().chain(nested);
-            let found = subcommands.find(|subcommand| subcommand.get_display_name() == Some(&page));
-            clap_mangen::Man::new(found.ok_or_else(unknown)?.clone()).render(&mut text)?;
-        }
-    }
-    io::stdout().write_all(&text)?;
-    Ok(ExitCode::SUCCESS)
 }

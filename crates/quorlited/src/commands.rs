@@ -9,9 +9,10 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{Arg, ArgAction, CommandFactory as _, Parser, Subcommand, ValueHint};
 use store::node::is_data_directory;
 
+use crate::flags::{self, FlagType};
 use crate::process::block_on;
 
 #[cfg(test)]
@@ -43,6 +44,8 @@ localhost, and expire after 10 years. Run the command again to renew them or to 
     },
     /// Check a stopped node's identity, Raft log and database for corruption and for consistency with each other.
     Check(check::CheckArguments),
+    /// Write the man pages, or print a tab completion script.
+    Generate(cli_docs::GenerateArguments),
     /// Read a password from standard input, and print its hash for the -auth file.
     Password,
     /// Make a stopped node the only member of its cluster, after a majority of the voters is permanently lost.
@@ -94,6 +97,10 @@ impl Command {
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let output = match self {
             Self::Check(arguments) => return Ok(check::run(&arguments)),
+            Self::Generate(arguments) => {
+                arguments.run(describe_command_line())?;
+                return Ok(ExitCode::SUCCESS);
+            }
             Self::Recover(arguments) => return recover::run(&arguments).map(|()| ExitCode::SUCCESS),
             Self::Restore(arguments) => return block_on(restore::run(arguments))?.map(|()| ExitCode::SUCCESS),
             Self::Backup(BackupCommand::Check { file }) => format!("ok: {}", block_on(backup::check(&file))??),
@@ -110,4 +117,27 @@ impl Command {
         writeln!(io::stdout(), "{output}")?;
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Describes the subcommands and the server's flags for `quorlited generate`. The flags are parsed by [`flags::parse`],
+/// which also accepts the two dashes that clap prints.
+fn describe_command_line() -> clap::Command {
+    let server_flags = flags::ALL_FLAGS.iter().map(|flag| {
+        let arg = Arg::new(flag.name).long(flag.name).help(flags::describe_flag(flag));
+        match flag.kind {
+            FlagType::Bool => arg.action(ArgAction::SetTrue),
+            _ => arg.value_name(flag.kind.value_name()),
+        }
+    });
+    let data_directory = Arg::new("DATA_DIRECTORY")
+        .value_hint(ValueHint::DirPath)
+        .help("directory for the node's database and Raft log");
+    Command::command()
+        .about("Replicate a SQLite database across a cluster and serve it over HTTP")
+        .after_long_help("Flags can start with one or two dashes, and must come before the data directory.")
+        .version(service::VERSION)
+        .disable_version_flag(true)
+        .subcommand_required(false)
+        .args(server_flags)
+        .arg(data_directory)
 }

@@ -302,6 +302,19 @@ pub enum FlagType {
     Duration,
 }
 
+impl FlagType {
+    /// Returns the placeholder for the flag's value in the help text. It is empty for a flag that needs no value.
+    pub fn value_name(self) -> &'static str {
+        match self {
+            Bool => "",
+            Text => "string",
+            Int => "int",
+            Uint => "uint",
+            Duration => "duration",
+        }
+    }
+}
+
 /// Whether this release implements a flag. Some flags exist only for compatibility with rqlite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlagSupport {
@@ -502,6 +515,7 @@ Usage: quorlited [flags] <data directory>
        quorlited cert <directory> <host>...          generate TLS certificates
        quorlited password                            read a password and print its hash for the -auth file
        quorlited token                               generate an API token and its hash for the -auth file
+       quorlited generate man|bash|zsh|fish [DIR]    write the man pages, or print a tab completion script
 If the data directory has the same name as a subcommand, write it as a path, e.g. ./check.
 
 Examples:
@@ -534,27 +548,20 @@ pub fn format_help_text() -> String {
         if let Some((_, title)) = HELP_SECTIONS.iter().find(|(first, _)| *first == flag.name) {
             let _ = writeln!(text, "\n{title}:");
         }
-        let kind = match flag.kind {
-            FlagType::Bool => "",
-            FlagType::Text => " string",
-            FlagType::Int => " int",
-            FlagType::Uint => " uint",
-            FlagType::Duration => " duration",
-        };
-        let note = match flag.support {
-            FlagSupport::Supported => String::new(),
-            FlagSupport::Ignored(reason) => format!(" (no effect: {reason})"),
-            FlagSupport::Unsupported(_) => " (not supported yet)".to_owned(),
-        };
-        let _ = writeln!(
-            text,
-            "  -{}{kind}\n    \t{}{note}{}",
-            flag.name,
-            flag.help,
-            format_default(flag)
-        );
+        let usage = format!("-{} {}", flag.name, flag.kind.value_name());
+        let _ = writeln!(text, "  {}\n    \t{}", usage.trim_end(), describe_flag(flag));
     }
     text
+}
+
+/// Returns the description of a flag for the help text and the man page, including its default.
+pub fn describe_flag(flag: &Flag) -> String {
+    let note = match flag.support {
+        FlagSupport::Supported => String::new(),
+        FlagSupport::Ignored(reason) => format!(" (no effect: {reason})"),
+        FlagSupport::Unsupported(_) => " (not supported yet)".to_owned(),
+    };
+    format!("{}{note}{}", flag.help, format_default(flag))
 }
 
 /// Returns the line that `-version` prints.

@@ -122,18 +122,30 @@ fn generates_man_pages_and_completion_scripts() {
         ("bash", ["--alternatives", "--dry-run", "--metrics"]),
         ("zsh", ["--alternatives", "--dry-run", "--metrics"]),
         ("fish", ["-l alternatives", "-l dry-run", "-l metrics"]),
-        ("man", ["\\-\\-alternatives", "\\&.import", "RQLITE_HOST"]),
-        (
-            "man migrate",
-            ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
-        ),
-        (
-            "man run-status",
-            ["quorlite\\-run\\-status", "quorlite run status", "\\-\\-help"],
-        ),
     ] {
         let text = String::from_utf8(run_quorlite(&format!("generate {line}")).stdout).unwrap();
         assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
+    }
+    let temporary = tempfile::tempdir().unwrap();
+    let directory = temporary.path().join("man1");
+    assert!(
+        run_quorlite(&format!("generate man {}", directory.display()))
+            .status
+            .success()
+    );
+    for (page, parts) in [
+        ("quorlite.1", ["\\-\\-alternatives", "\\&.import", "RQLITE_HOST"]),
+        (
+            "quorlite-migrate.1",
+            ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
+        ),
+        (
+            "quorlite-run-status.1",
+            ["quorlite\\-run\\-status", "quorlite run status", "\\-\\-help"],
+        ),
+    ] {
+        let text = std::fs::read_to_string(directory.join(page)).unwrap();
+        assert!(parts.iter().all(|part| text.contains(part)), "{page}: {text}");
     }
 }
 

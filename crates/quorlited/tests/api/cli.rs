@@ -56,6 +56,42 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
 }
 
 #[test]
+fn generates_man_pages_and_completion_scripts() {
+    for shell in ["bash", "zsh", "fish"] {
+        let (exit, script, err) = run_quorlited(&["generate", shell]);
+        assert_eq!(exit, Some(0), "{shell}: {err}");
+        assert!(
+            script.contains("http-addr") && script.contains("single-node"),
+            "{script}"
+        );
+    }
+    let temporary = tempfile::tempdir().unwrap();
+    let directory = temporary.path().join("man1");
+    let (exit, _, err) = run_quorlited(&["generate", "man", directory.to_str().unwrap()]);
+    assert_eq!(exit, Some(0), "{err}");
+    for (page, text) in [
+        ("quorlited.1", r"\-\-http\-addr"),
+        ("quorlited-recover.1", r"\-\-single\-node"),
+        ("quorlited-backup-key.1", "key_file"),
+    ] {
+        let content = std::fs::read_to_string(directory.join(page)).unwrap();
+        assert!(content.contains(text), "{page}: {content}");
+    }
+    for (args, code, text) in [
+        (&["generate", "man"][..], 2, "not provided:\n  <DIRECTORY>"),
+        (&["generate", "bash", "d"], 1, "only `generate man` takes a directory"),
+        (
+            &["generate", "man", "/dev/null/d"],
+            1,
+            "could not write the man pages to /dev/null/d",
+        ),
+    ] {
+        let (exit, _, err) = run_quorlited(args);
+        assert!(exit == Some(code) && err.contains(text), "{args:?}: {err}");
+    }
+}
+
+#[test]
 fn help_and_version_subcommands_print_to_stdout() {
     for args in [&["-h"][..], &["-help"], &["--help"], &["-h", "-bogus"], &["help"]] {
         let (exit, out, err) = run_quorlited(args);

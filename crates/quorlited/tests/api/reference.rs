@@ -31,7 +31,9 @@ const CLIENT_SUBCOMMANDS: &[&str] = &[
     "settings",
 ];
 
-const SERVER_SUBCOMMANDS: &[&str] = &["backup", "cert", "check", "password", "recover", "restore", "token"];
+const SERVER_SUBCOMMANDS: &[&str] = &[
+    "backup", "cert", "check", "generate", "password", "recover", "restore", "token",
+];
 
 /// Substrings that identify the source lines on which an error code is chosen. [`find_error_codes`] searches for them.
 const ERROR_CODE_SEARCH_PATTERNS: &[&str] = &[

@@ -49,7 +49,7 @@ serve() {
 
 quorlited() {
   local arg previous= address=localhost:4001 scheme=http query=
-  case $1 in check | backup | restore | recover | cert | password | token) command quorlited "$@"; return ;; esac
+  case $1 in check | backup | restore | recover | cert | generate | password | token) command quorlited "$@"; return ;; esac
   for arg in "$@"; do
     case $previous in -http-addr) address=$arg ;; esac
     case $arg in
