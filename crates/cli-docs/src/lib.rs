@@ -3,9 +3,8 @@
 //! Man pages and tab completion scripts are generated from the definition of the command line, so they always match the
 //! program. For example, `quorlite generate man DIR` writes `quorlite.1`, `quorlite-migrate.1` and so on to `DIR`.
 
-use std::fs;
-use std::io::{self, Write as _};
 use std::path::PathBuf;
+use std::{fs, io};
 
 /// Write the man pages, or print a tab completion script.
 #[derive(Debug, clap::Args)]
@@ -19,30 +18,30 @@ pub struct GenerateArguments {
 }
 
 impl GenerateArguments {
-    /// Generates the man pages or the completion script for `command` and all its subcommands.
+    /// Writes the man pages for `command` and all its subcommands, or returns their completion script. The result is
+    /// the text to print, which is empty for man pages.
     ///
     /// # Errors
     ///
-    /// Fails if the output cannot be written, or if a directory is given for a completion script.
-    pub fn run(self, mut command: clap::Command) -> io::Result<()> {
+    /// Fails if a man page cannot be written, or if a directory is given for a completion script.
+    pub fn run(self, mut command: clap::Command) -> io::Result<String> {
+        let mut script = Vec::new();
         match (self.format.parse::<clap_complete::Shell>(), self.directory) {
+            (Ok(shell), None) => {
+                let name = command.get_name().to_owned();
+                clap_complete::generate(shell, &mut command, name, &mut script);
+            }
             (Err(_), Some(directory)) => fs::create_dir_all(&directory)
                 .and_then(|()| clap_mangen::generate_to(command, &directory))
                 .map_err(|error| {
-                    io::Error::other(format!(
-                        "could not write the man pages to {}: {error}",
-                        directory.display()
-                    ))
-                }),
-            (Ok(shell), None) => {
-                // Use a buffer, because `clap_complete` panics if a write fails, e.g. on a closed pipe.
-                let (name, mut script) = (command.get_name().to_owned(), Vec::new());
-                clap_complete::generate(shell, &mut command, name, &mut script);
-                io::stdout().write_all(&script)
+                    let directory = directory.display();
+                    io::Error::other(format!("could not write the man pages to {directory}: {error}"))
+                })?,
+            _ => {
+                let text = "only `generate man` takes a directory; redirect the completion script to a file instead";
+                return Err(io::Error::other(text));
             }
-            _ => Err(io::Error::other(
-                "only `generate man` takes a directory; redirect the completion script to a file instead",
-            )),
         }
+        String::from_utf8(script).map_err(io::Error::other)
     }
 }

@@ -1,5 +1,6 @@
 //! The complete command line of `quorlite`, from which clap also generates the man pages and completion scripts.
 
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
@@ -46,7 +47,8 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
     match parsed.unwrap_or_else(|error| error.exit()).command {
         Some(Command::Bench(options)) => bench::main(options),
         Some(Command::Generate(arguments)) => {
-            arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
+            let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
+            io::stdout().write_all(script.as_bytes())?;
             Ok(ExitCode::SUCCESS)
         }
         Some(Command::Migrate(arguments)) => migrate::main(&arguments),

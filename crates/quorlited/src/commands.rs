@@ -98,7 +98,8 @@ impl Command {
         let output = match self {
             Self::Check(arguments) => return Ok(check::run(&arguments)),
             Self::Generate(arguments) => {
-                arguments.run(describe_command_line())?;
+                let script = use_single_dashes(arguments.run(describe_command_line())?);
+                io::stdout().write_all(script.as_bytes())?;
                 return Ok(ExitCode::SUCCESS);
             }
             Self::Recover(arguments) => return recover::run(&arguments).map(|()| ExitCode::SUCCESS),
@@ -120,13 +121,14 @@ impl Command {
 }
 
 /// Describes the subcommands and the server's flags for `quorlited generate`. The flags are parsed by [`flags::parse`],
-/// which also accepts the two dashes that clap prints.
+/// not by clap.
 fn describe_command_line() -> clap::Command {
     let server_flags = flags::ALL_FLAGS.iter().map(|flag| {
         let arg = Arg::new(flag.name).long(flag.name).help(flags::describe_flag(flag));
         match flag.kind {
             FlagType::Bool => arg.action(ArgAction::SetTrue),
-            _ => arg.value_name(flag.kind.value_name()),
+            FlagType::Text => arg.value_name(flag.kind.value_name()).value_hint(ValueHint::FilePath),
+            _ => arg.value_name(flag.kind.value_name()).value_hint(ValueHint::Other),
         }
     });
     let data_directory = Arg::new("DATA_DIRECTORY")
@@ -134,10 +136,25 @@ fn describe_command_line() -> clap::Command {
         .help("directory for the node's database and Raft log");
     Command::command()
         .about("Replicate a SQLite database across a cluster and serve it over HTTP")
-        .after_long_help("Flags can start with one or two dashes, and must come before the data directory.")
-        .version(service::VERSION)
+        .long_about(
+            "Start a Quorlite node, or run a subcommand. Flags can start with one or two dashes, and must come \
+             before the data directory.",
+        )
+        .version(env!("CARGO_PKG_VERSION"))
         .disable_version_flag(true)
         .subcommand_required(false)
         .args(server_flags)
         .arg(data_directory)
+}
+
+/// Makes a completion script offer the server's flags with one dash, as in the help text and the documentation. clap
+/// supports only two dashes.
+fn use_single_dashes(script: String) -> String {
+    flags::ALL_FLAGS.iter().fold(script, |script, flag| {
+        let name = flag.name;
+        // fish declares an option with two dashes as `-l NAME`, and an option with one dash as `-o NAME`.
+        script
+            .replace(&format!("--{name}"), &format!("-{name}"))
+            .replace(&format!(" -l {name} "), &format!(" -o {name} "))
+    })
 }

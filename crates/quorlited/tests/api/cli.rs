@@ -57,13 +57,14 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
 
 #[test]
 fn generates_man_pages_and_completion_scripts() {
-    for shell in ["bash", "zsh", "fish"] {
+    for (shell, flag) in [
+        ("bash", " -http-addr)"),
+        ("zsh", "'-http-addr="),
+        ("fish", " -o http-addr "),
+    ] {
         let (exit, script, err) = run_quorlited(&["generate", shell]);
         assert_eq!(exit, Some(0), "{shell}: {err}");
-        assert!(
-            script.contains("http-addr") && script.contains("single-node"),
-            "{script}"
-        );
+        assert!(script.contains(flag) && script.contains("single-node"), "{script}");
     }
     let temporary = tempfile::tempdir().unwrap();
     let directory = temporary.path().join("man1");
