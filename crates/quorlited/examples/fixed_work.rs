@@ -257,6 +257,20 @@ fn build_http_request(target: &str, body: &str) -> Vec<u8> {
     .into_bytes()
 }
 
+/// Makes Tokio's clock advance only while the runtime is idle, one millisecond at a time.
+///
+/// The leader closes a write batch after a few milliseconds, and callgrind slows the node down by orders of magnitude.
+/// In real time, the number of batches would therefore depend on the machine's speed and load.
+fn use_virtual_time() {
+    tokio::time::pause();
+    // A paused clock jumps to the next timer. Without this timer, that could be the timeout of a request.
+    tokio::spawn(async {
+        loop {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    });
+}
+
 async fn run_workload(work: Workload, requests: u64) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let node = open_single_node(dir.path()).await?;
@@ -279,6 +293,9 @@ async fn run_workload(work: Workload, requests: u64) -> Result<()> {
     client
         .send(&build_http_request("/db/execute", &build_insert_body(0, INITIAL_ROWS)))
         .await?;
+    if work.clients > 1 {
+        use_virtual_time();
+    }
     let tasks: Vec<_> = (0..work.clients)
         .map(|client| {
             tokio::spawn(async move {
