@@ -461,8 +461,16 @@ async fn change_membership_under_lock(
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
-        let Err(error) = raft.change_membership(change.clone(), retain).await else {
-            return Ok(());
+        let error = match raft.change_membership(change.clone(), retain).await {
+            Ok(response) => {
+                // openraft can respond before it updates its metrics, from which this node reads the membership. The
+                // wait fails only if Raft has stopped, and the change is committed regardless.
+                let committed = Some(response.log_id);
+                let is_visible = |metrics: &RaftMetrics| *metrics.membership_config.log_id() >= committed;
+                let _ = raft.wait(None).metrics(is_visible, "membership change").await;
+                return Ok(());
+            }
+            Err(error) => error,
         };
         // `InProgress` means that an earlier leader's change is not committed yet. Nothing was appended, so it is safe
         // to retry.
