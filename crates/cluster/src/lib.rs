@@ -175,8 +175,11 @@ impl FormationPlan {
         }
     }
 
-    /// Probes the plan's addresses, and returns the first address whose node belongs to a cluster that has a leader.
-    /// This node's own address is skipped.
+    /// Probes the plan's addresses, and returns the first address whose node belongs to a cluster. This node's own
+    /// address is skipped.
+    ///
+    /// The cluster need not have a leader. If this node was the leader before it lost its data, it is likely to restart
+    /// during the election of its successor.
     pub async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
         let mut addresses = match self {
             Self::Resume => Vec::new(),
@@ -190,7 +193,7 @@ impl FormationPlan {
         addresses.retain(|address| *address != node.peer().address);
         let probes = addresses.iter().map(async |address| {
             let description = client.probe(address, DESCRIBE_TIMEOUT).await.ok()?;
-            (description.initialized && description.leader.is_some()).then(|| address.clone())
+            description.initialized.then(|| address.clone())
         });
         join_all(probes).await.into_iter().flatten().next()
     }

@@ -209,3 +209,27 @@ async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bu
     let node = launch(2, &empty);
     wait_for_content_hash(&node, &stored.content).await;
 }
+
+#[tokio::test]
+async fn wiped_node_does_not_need_the_bucket_while_its_cluster_has_no_leader() {
+    let stored = StoredBackup::new(1_000).await;
+    let files = ConfigFiles::new(&stored.bucket, "");
+    let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
+    let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
+    let args = [&files.args()[..], &["-bootstrap-expect", "3", "-join", &join]].concat();
+    let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
+    let launch = |position: usize, dir: &Path| TestServer::spawn(dir, &addresses[position], &args);
+    let mut nodes: Vec<TestServer> = (0..3).map(|position| launch(position, &dirs[position].1)).collect();
+    for node in &nodes {
+        wait_for_content_hash(node, &stored.content).await;
+    }
+
+    nodes.truncate(1);
+    nodes[0].wait_for("/leader", |response| response.status == 503).await;
+    stored.bucket.fail_reads(Some(503));
+    let (_temp_dir, empty) = temp_data_dir();
+    let wiped = launch(2, &empty);
+    wiped.wait_for_log("found an existing cluster").await;
+    let _restarted = launch(1, &dirs[1].1);
+    wait_for_content_hash(&wiped, &stored.content).await;
+}
