@@ -86,15 +86,6 @@ enum InitialDatabase {
     Empty,
 }
 
-/// The result of [`fetch_backup`].
-enum FetchOutcome {
-    Downloaded(File),
-    /// The storage service confirmed that no backup exists, and `continue_on_failure` is set.
-    NoBackup,
-    /// A backup may exist, but the download failed and `continue_on_failure` is set.
-    Skipped,
-}
-
 /// The error from one attempt to initialize the cluster's database.
 enum AttemptError {
     /// A retry may succeed.
@@ -117,24 +108,33 @@ impl Restore {
         node: &Node,
         service: &Service,
     ) -> Result<Option<Self>, Error> {
+        let source = config.source.describe();
         let revision = node
             .fetch_revision()
             .await
             .map_err(|error| Error::Copy(error.to_string()))?;
         if !revision.is_pristine {
-            info!(source = %config.source.describe(), "skipping restore because this node already has data");
+            info!(%source, "skipping restore because this node already has data");
             return Ok(None);
         }
-        match fetch_backup(config, dir, node, service).await {
-            Ok(FetchOutcome::Downloaded(file)) => Ok(Some(Self(InitialDatabase::Backup(file)))),
-            Ok(FetchOutcome::NoBackup) => Ok(None),
-            Ok(FetchOutcome::Skipped) => Ok(Some(Self(InitialDatabase::Empty))),
-            Err(AttemptError::Transient(error) | AttemptError::Permanent(error)) => Err(error),
+        let error = match download_database(config, dir, node, service).await {
+            Ok(mut file) => {
+                check_sqlite_header(&mut file, &source)?;
+                return Ok(Some(Self(InitialDatabase::Backup(file))));
+            }
+            Err(error) => error,
+        };
+        // Decryption errors are fatal even if `continue_on_failure` is set. Such an error proves that a backup exists,
+        // and the first automatic backup of the new, empty database could overwrite that backup.
+        if !config.continue_on_failure || matches!(error, Error::Encryption { .. }) {
+            return Err(error);
         }
+        warn!(%error, "restore failed; starting with an empty database because continue_on_failure is set");
+        Ok((!error.is_not_found()).then_some(Self(InitialDatabase::Empty)))
     }
 
-    /// Defers the download, for a new node that is joining a running cluster. The node downloads the backup into `dir`
-    /// only if it becomes the leader before the database has been written to.
+    /// Defers the download, for a new node that is joining an existing cluster. The node downloads the backup into
+    /// `dir` only if it becomes the leader before the database has been written to.
     pub fn deferred(config: &AutoRestore, dir: &Path) -> Self {
         Self(InitialDatabase::Deferred(Box::new(config.clone()), dir.to_owned()))
     }
@@ -211,12 +211,27 @@ impl Restore {
         }
         let file = match &self.0 {
             InitialDatabase::Backup(file) => file.try_clone().map_err(read_error)?,
-            InitialDatabase::Deferred(config, dir) => match fetch_backup(config, dir, node, service).await? {
-                FetchOutcome::Downloaded(file) => file,
-                FetchOutcome::NoBackup => return Ok(()),
-                FetchOutcome::Skipped => return Ok(suspend_auto_backups(node, service).await?),
+            InitialDatabase::Deferred(config, dir) => match download_database(config, dir, node, service).await {
+                Ok(mut file) => {
+                    check_sqlite_header(&mut file, &config.source.describe()).map_err(AttemptError::Permanent)?;
+                    file
+                }
+                Err(error) if config.continue_on_failure && error.is_not_found() => {
+                    warn!(%error, "no backup exists; skipping restore because continue_on_failure is set");
+                    return Ok(());
+                }
+                Err(error @ Error::Encryption { .. }) => return Err(AttemptError::Permanent(error)),
+                // Retry even if `continue_on_failure` is set. Another node may have downloaded the backup, and would
+                // discard it after the first write.
+                Err(error) => return Err(AttemptError::Transient(error)),
             },
-            InitialDatabase::Empty => return Ok(suspend_auto_backups(node, service).await?),
+            InitialDatabase::Empty => {
+                set_auto_backups(node, false).await?;
+                warn!("{BACKUPS_DISABLED_MESSAGE}");
+                let shared_status = service.auto_backup();
+                shared_status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
+                return Ok(());
+            }
         };
         // A previous leader may have disabled automatic backups because its download failed.
         set_auto_backups(node, true).await?;
@@ -229,41 +244,6 @@ impl Restore {
         );
         Ok(())
     }
-}
-
-/// Downloads the backup into `dir`, checks that it is a database, and applies `continue_on_failure`.
-async fn fetch_backup(
-    config: &AutoRestore,
-    dir: &Path,
-    node: &Node,
-    service: &Service,
-) -> Result<FetchOutcome, AttemptError> {
-    match download_database(config, dir, node, service).await {
-        Ok(mut file) => {
-            check_sqlite_header(&mut file, &config.source.describe()).map_err(AttemptError::Permanent)?;
-            Ok(FetchOutcome::Downloaded(file))
-        }
-        // Decryption errors are fatal even if `continue_on_failure` is set. Such an error proves that a backup exists,
-        // and the first automatic backup of the new, empty database could overwrite that backup.
-        Err(error @ Error::Encryption { .. }) => Err(AttemptError::Permanent(error)),
-        Err(error) if !config.continue_on_failure => Err(AttemptError::Transient(error)),
-        Err(error) => {
-            warn!(%error, "restore failed; starting with an empty database because continue_on_failure is set");
-            Ok(match error.is_not_found() {
-                true => FetchOutcome::NoBackup,
-                false => FetchOutcome::Skipped,
-            })
-        }
-    }
-}
-
-/// Disables automatic backups, so that they cannot overwrite a backup that was not restored.
-async fn suspend_auto_backups(node: &Node, service: &Service) -> Result<(), store::Error> {
-    set_auto_backups(node, false).await?;
-    warn!("{BACKUPS_DISABLED_MESSAGE}");
-    let shared_status = service.auto_backup();
-    shared_status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
-    Ok(())
 }
 
 /// Enables or disables automatic backups for the cluster. Does nothing if the setting already matches.

@@ -155,48 +155,57 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     assert!(matches!(error, Error::Encryption { is_plaintext: true, .. }), "{error}");
 }
 
-/// Runs a deferred restore on a node that is the leader of an empty cluster.
-async fn install_deferred(config: &AutoRestore) -> (SingleNode, Result<(), Error>) {
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+/// Runs a deferred restore on `node`, after making it the leader of an empty cluster.
+async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(), Error> {
     node.service.set_restoring(true);
     node.bootstrap().await;
     let install = Restore::deferred(config, &std::env::temp_dir()).install(node.node.clone(), node.service.clone());
     let result = tokio::time::timeout(TEST_TIMEOUT, install).await;
-    (node, result.expect("the restore should not retry forever"))
+    result.expect("the restore should not retry forever")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deferred_download_honors_continue_on_failure() {
+async fn deferred_restore_enables_writes_if_no_backup_exists_and_continue_on_failure_is_set() {
     let bucket = TestBucket::start().await;
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
     let config = make_restore_config(&bucket, r#""continue_on_failure": true,"#);
-    // Automatic backups stay enabled only if the storage service confirms that there is no backup to overwrite.
-    for (read_error, are_backups_off) in [(None, false), (Some(403), true)] {
-        bucket.fail_reads(read_error);
-        let (node, result) = install_deferred(&config).await;
-        result.unwrap();
-        assert!(!node.service.is_restoring());
-        let settings = node.node.cluster_settings().await.unwrap();
-        assert_eq!(
-            settings.is_some_and(|settings| settings.auto_backups_off),
-            are_backups_off
-        );
-    }
+    install_deferred(&config, &node).await.unwrap();
+    assert!(!node.service.is_restoring());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deferred_download_restores_a_valid_backup_and_rejects_an_unusable_one() {
+async fn deferred_restore_retries_the_download_of_a_backup_that_may_exist() {
     let (bytes, content) = make_backup().await;
     let bucket = TestBucket::start().await;
     bucket.put("main.sqlite", make_object(bytes));
-    let (node, result) = install_deferred(&make_restore_config(&bucket, "")).await;
-    result.unwrap();
+    bucket.fail_reads(Some(403));
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let config = make_restore_config(&bucket, r#""continue_on_failure": true,"#);
+    let repair_bucket = async {
+        let mut ticker = tokio::time::interval(Duration::from_millis(10));
+        while matches!(read_counters(&node), [_, 0, ..]) {
+            ticker.tick().await;
+        }
+        bucket.fail_reads(None);
+        std::future::pending().await
+    };
+    tokio::select! {
+        result = install_deferred(&config, &node) => result.unwrap(),
+        () = repair_bucket => {}
+    }
     assert_eq!(content_hash(&node).await, content);
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn deferred_restore_fails_if_the_backup_cannot_be_decrypted() {
+    let bucket = TestBucket::start().await;
+    bucket.put("main.sqlite", make_object(make_backup().await.0));
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::encryption::create_key_file(&key).unwrap();
     let fields = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
-    let (_node, result) = install_deferred(&make_restore_config(&bucket, &fields)).await;
+    let result = install_deferred(&make_restore_config(&bucket, &fields), &node).await;
     assert!(matches!(result, Err(Error::Encryption { .. })), "{result:?}");
 }
 
