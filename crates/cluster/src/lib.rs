@@ -175,8 +175,8 @@ impl FormationPlan {
         }
     }
 
-    /// Probes the plan's addresses, and returns the first address whose node belongs to a cluster. This node's own
-    /// address is skipped.
+    /// Looks for an existing cluster. Returns the address in the discovery key, or else the first of the plan's
+    /// addresses, other than this node's own, whose node belongs to a cluster.
     ///
     /// The cluster need not have a leader. If this node was the leader before it lost its data, it is likely to restart
     /// during the election of its successor.
@@ -185,10 +185,8 @@ impl FormationPlan {
             Self::Resume => Vec::new(),
             Self::Join(options) => options.targets.clone(),
             Self::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
-            Self::DiscoverLeader(registry) => {
-                let record = registry.read().await.ok().flatten();
-                record.map(|record| record.addr).into_iter().collect()
-            }
+            // Do not probe this address: until the next leader rewrites the key, it may be this node's own.
+            Self::DiscoverLeader(registry) => return registry.read().await.ok().flatten().map(|record| record.addr),
         };
         addresses.retain(|address| *address != node.peer().address);
         let probes = addresses.iter().map(async |address| {

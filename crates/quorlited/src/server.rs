@@ -639,8 +639,8 @@ impl JoinMethod {
         })
     }
 
-    /// Looks for an existing cluster that has a leader, and returns the address of one of its members. Returns `None`
-    /// without searching if this node already belongs to a cluster.
+    /// Looks for an existing cluster, and returns the address of one of its members. Returns `None` without searching
+    /// if this node already belongs to a cluster.
     async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
         match node.is_initialized() {
             true => None,
@@ -711,7 +711,7 @@ impl BackupConfigs {
     /// Downloads the `-auto-restore` backup, if there is one to restore. The node then rejects writes until the restore
     /// has finished.
     ///
-    /// If the `existing_cluster` future yields the address of a running cluster, the download is skipped, because the
+    /// If the `existing_cluster` future yields the address of a cluster member, the download is deferred, because the
     /// node will get its data from that cluster. This lets the node start even while the object store is unreachable.
     async fn download_backup(
         &self,

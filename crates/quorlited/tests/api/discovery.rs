@@ -6,9 +6,11 @@ mod stores;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::auto_backup::write_backup_config;
 use crate::cluster::FAILOVER_FLAGS;
 use crate::peer_authentication::write_users_file;
 use crate::server::{Addresses, TestServer, temp_data_dir};
+use fake_bucket::TestBucket;
 use launcher::free_port;
 use name_server::NameServer;
 use stores::FakeKvStore;
@@ -192,13 +194,13 @@ fn make_four_machines(args: &[&str]) -> [Machine; 4] {
 }
 
 /// A leader that restarts with an empty data directory finds its own stale address in etcd. The node must ignore that
-/// address and rejoin the existing cluster.
+/// address and rejoin the existing cluster, without downloading the `-auto-restore` backup.
 #[tokio::test]
 async fn wiped_leader_rejoins_its_cluster() {
     let store = FakeKvStore::start().await;
     let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
     let args = ["-disco-mode=etcd-kv", "-disco-config", &config];
-    let machines = make_four_machines(&args);
+    let mut machines = make_four_machines(&args);
     let mut nodes: Vec<TestServer> = machines[..3].iter().map(Machine::start).collect();
     let id = wait_for_cluster(&nodes).await;
     let leader = nodes[0]
@@ -211,6 +213,12 @@ async fn wiped_leader_rejoins_its_cluster() {
         .unwrap();
     drop(nodes.remove(position));
     std::fs::remove_dir_all(&machines[position].dir).unwrap();
+    // The bucket is empty, so a download at startup would be fatal.
+    let (bucket, config_dir) = (TestBucket::start().await, tempfile::tempdir().unwrap());
+    let restore = write_backup_config(&config_dir, &bucket, "");
+    machines[position]
+        .args
+        .push(format!("-auto-restore={}", restore.display()));
     nodes.insert(position, machines[position].start());
     assert_eq!(wait_for_cluster(&nodes).await, id);
 }
