@@ -104,6 +104,12 @@ impl RaftNode {
         if metrics.membership_config.membership().get_node(&id).is_none() {
             return Ok(());
         }
+        // A deposed leader still lists a member that its successor has removed. The join of a listed member appends no
+        // entry, so nothing else would detect that this node is no longer the leader.
+        self.confirm_read_index().await.map_err(|error| match error {
+            Error::LeaderUnverified(_) => Error::NotLeader { leader: None },
+            error => error,
+        })?;
         // Until this leader has committed an entry, the previous leader can be reelected and commit a removal that this
         // leader's log does not contain.
         let decided = self.wait_for_metrics(|now| {

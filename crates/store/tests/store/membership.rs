@@ -85,6 +85,18 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     assert!(members.iter().any(|member| member.peer == peer), "{members:?}");
 }
 
+/// A leader that is cut off from its quorum cannot know whether another leader has removed the member in the meantime.
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
+    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    let peer = cluster.follower().await.peer().clone();
+    cluster.stop_a_follower(&leader).await;
+    cluster.stop_a_follower(&leader).await;
+    let outcome = leader.add_member(peer, true).await;
+    assert!(matches!(outcome, Err(Error::NotLeader { .. })), "{outcome:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn node_is_not_leader_after_shutdown() {
     let cluster = Cluster::form(&["a"]).await;
