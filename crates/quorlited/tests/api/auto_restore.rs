@@ -69,6 +69,16 @@ impl ConfigFiles {
     fn args(&self) -> [&str; 4] {
         ["-auto-restore", &self.restore, "-auto-backup", &self.backup]
     }
+
+    /// Returns a function that starts a node of a three-node cluster, given the node's position and data directory.
+    fn cluster_launcher(&self) -> impl Fn(usize, &Path) -> TestServer {
+        let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
+        let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
+        move |position, dir| {
+            let args = [&self.args()[..], &["-bootstrap-expect", "3", "-join", &join]].concat();
+            TestServer::spawn(dir, &addresses[position], &args)
+        }
+    }
 }
 
 async fn wait_for_content_hash(node: &TestServer, content: &Value) {
@@ -181,11 +191,8 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
 async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bucket() {
     let stored = StoredBackup::new(15_000_000).await;
     let files = ConfigFiles::new(&stored.bucket, "");
-    let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
-    let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
-    let args = [&files.args()[..], &["-bootstrap-expect", "3", "-join", &join]].concat();
     let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
-    let launch = |position: usize, dir: &Path| TestServer::spawn(dir, &addresses[position], &args);
+    let launch = files.cluster_launcher();
     let mut nodes: Vec<TestServer> = (0..3).map(|position| launch(position, &dirs[position].1)).collect();
     wait_for_load_to_start(&nodes[0], &dirs[0].1, &stored.content).await;
     for _ in 0..3 {
@@ -214,11 +221,8 @@ async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bu
 async fn wiped_node_does_not_need_the_bucket_while_its_cluster_has_no_leader() {
     let stored = StoredBackup::new(1_000).await;
     let files = ConfigFiles::new(&stored.bucket, "");
-    let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
-    let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
-    let args = [&files.args()[..], &["-bootstrap-expect", "3", "-join", &join]].concat();
     let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
-    let launch = |position: usize, dir: &Path| TestServer::spawn(dir, &addresses[position], &args);
+    let launch = files.cluster_launcher();
     let mut nodes: Vec<TestServer> = (0..3).map(|position| launch(position, &dirs[position].1)).collect();
     for node in &nodes {
         wait_for_content_hash(node, &stored.content).await;

@@ -85,7 +85,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     assert!(members.iter().any(|member| member.peer == peer), "{members:?}");
 }
 
-/// A leader that is cut off from its quorum cannot know whether another leader has removed the member in the meantime.
+/// A leader that has lost its quorum cannot know whether another leader has removed the member in the meantime.
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
