@@ -1,4 +1,4 @@
-//! Runs libFuzzer on the target in `testing/fuzz-targets` that the `TARGET` environment variable names. Use
+//! Runs libFuzzer on the target in `tests/tools/fuzz-targets` that the `TARGET` environment variable names. Use
 //! `tests/robustness/fuzz` to start it.
 #![no_main]
 

@@ -14,7 +14,7 @@ import subprocess
 
 from cluster import Cluster, Connection, Failed, Violation, check, die_with_parent, free_ports, output, wait_for
 
-# These constants must match the load generator in testing/bench.
+# These constants must match the load generator in tests/tools/bench.
 READ_ROWS = 10_000
 ACCOUNTS = 100_000
 ROWS_PER_OPERATION = {"write": 1, "bulk": 1_000}
@@ -221,7 +221,7 @@ class Postgres(SqlSystem):
 
 
 class BareServers(System):
-    """The minimal servers in testing/bench: one for reads, and one for writes with zero or two followers."""
+    """The minimal servers in tests/tools/bench: one for reads, and one for writes with zero or two followers."""
 
     def start(self, nodes):
         self.reader = self.serve("read", self.directory)

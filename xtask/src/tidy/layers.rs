@@ -206,7 +206,7 @@ fn crate_manifests(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
         let path = file
             .path
             .strip_prefix("crates/")
-            .or(file.path.strip_prefix("testing/"))?;
+            .or(file.path.strip_prefix("tests/tools/"))?;
         let dir = path.strip_suffix("/Cargo.toml")?;
         (!dir.contains('/')).then_some((file, dir))
     })

@@ -16,12 +16,12 @@ const MAIN_FILES: &[&str] = &["crates/quorlited/src/main.rs", "crates/quorlite/s
 const UNSAFE_PATHS: &[&str] = &[
     "crates/sqlite/src/ffi",
     "crates/quorlited/src/allocator.rs",
-    "crates/run/src/kernel.rs",
-    "testing/sim/src/entropy.rs",
+    "crates/supervisor/src/kernel.rs",
+    "tests/tools/simulator/src/entropy.rs",
 ];
 
 /// Path prefixes where openraft may be used.
-const OPENRAFT_PATHS: &[&str] = &["crates/store/src/raft", "testing/sim/"];
+const OPENRAFT_PATHS: &[&str] = &["crates/store/src/raft", "tests/tools/simulator/"];
 
 /// Checks every Rust file.
 pub fn check(tree: &Tree) -> Vec<Finding> {

@@ -55,8 +55,8 @@ fn crate_may_depend_on_lower_layers() {
     let command = make_manifest("command", "[features]\nx = []\n");
     assert_no_findings(&[
         ("crates/store/Cargo.toml", &store),
-        ("crates/log/Cargo.toml", &log),
-        ("crates/command/Cargo.toml", &command),
+        ("crates/raft-log/Cargo.toml", &log),
+        ("crates/protocol/Cargo.toml", &command),
         ("xtask/Cargo.toml", "[dependencies]\nanyhow = { workspace = true }\n"),
     ]);
 }
@@ -64,7 +64,7 @@ fn crate_may_depend_on_lower_layers() {
 #[test]
 fn crate_may_not_depend_on_higher_layers() {
     let store = make_manifest("store", "");
-    let path = "crates/log/Cargo.toml";
+    let path = "crates/raft-log/Cargo.toml";
     for table in [
         "dependencies",
         "dev-dependencies",
@@ -74,14 +74,14 @@ fn crate_may_not_depend_on_higher_layers() {
         let log = make_manifest("log", &format!("[{table}]\n# why\nstore = {{ workspace = true }}\n"));
         assert_finding(
             &[(path, &log), ("crates/store/Cargo.toml", &store)],
-            "crates/log/Cargo.toml:6:",
+            "crates/raft-log/Cargo.toml:6:",
             "`store`",
         );
     }
     let log = make_manifest("log", "[dependencies.store]\nworkspace = true\n");
     assert_finding(
         &[(path, &log), ("crates/store/Cargo.toml", &store)],
-        "crates/log/Cargo.toml:5:",
+        "crates/raft-log/Cargo.toml:5:",
         "`store`",
     );
 }
@@ -92,13 +92,13 @@ fn simulator_is_allowed_only_as_a_dev_dependency() {
     let for_tests = make_manifest("store", "[dev-dependencies]\nquorlite-sim = { workspace = true }\n");
     assert_no_findings(&[
         ("crates/store/Cargo.toml", &for_tests),
-        ("testing/sim/Cargo.toml", &sim),
+        ("tests/tools/simulator/Cargo.toml", &sim),
     ]);
     let for_production = make_manifest("store", "[dependencies]\nquorlite-sim = { workspace = true }\n");
     assert_finding(
         &[
             ("crates/store/Cargo.toml", &for_production),
-            ("testing/sim/Cargo.toml", &sim),
+            ("tests/tools/simulator/Cargo.toml", &sim),
         ],
         "crates/store/",
         "crate `sim`",
@@ -109,8 +109,8 @@ fn simulator_is_allowed_only_as_a_dev_dependency() {
 fn restricted_dependencies_and_unlisted_crates_are_reported() {
     let log = make_manifest("log", "[dependencies]\nopenraft = \"1\"\n");
     assert_finding(
-        &[("crates/log/Cargo.toml", &log)],
-        "crates/log/Cargo.toml:5:",
+        &[("crates/raft-log/Cargo.toml", &log)],
+        "crates/raft-log/Cargo.toml:5:",
         "openraft",
     );
     assert_finding(
@@ -134,16 +134,16 @@ fn http_and_store_may_not_depend_on_each_other() {
         ("crates/service/Cargo.toml", &*service),
         ("crates/store/Cargo.toml", &store),
     ];
-    assert_no_findings(&[&others[..], &[("crates/http/Cargo.toml", http)]].concat());
+    assert_no_findings(&[&others[..], &[("crates/http-api/Cargo.toml", http)]].concat());
     let depends_on_store = format!("{http}store = {{ workspace = true }}\n");
     assert_finding(
-        &[&others[..], &[("crates/http/Cargo.toml", &depends_on_store)]].concat(),
-        "crates/http/Cargo.toml:5:",
+        &[&others[..], &[("crates/http-api/Cargo.toml", &depends_on_store)]].concat(),
+        "crates/http-api/Cargo.toml:5:",
         "`store`",
     );
     // A dependency is also recognized by its directory name.
     let store = make_manifest("store", "[dependencies]\nhttp = { workspace = true }\n");
-    let both = [("crates/http/Cargo.toml", http), ("crates/store/Cargo.toml", &store)];
+    let both = [("crates/http-api/Cargo.toml", http), ("crates/store/Cargo.toml", &store)];
     assert_finding(&both, "crates/store/Cargo.toml:5:", "`http`");
 }
 
@@ -160,8 +160,8 @@ fn discouraged_words_are_reported_in_comments_identifiers_and_messages() {
     ] {
         let text = format!("//! Head.\n{line}\n");
         assert_finding(
-            &[("crates/log/src/lib.rs", &text)],
-            "crates/log/src/lib.rs:2:",
+            &[("crates/raft-log/src/lib.rs", &text)],
+            "crates/raft-log/src/lib.rs:2:",
             expected,
         );
     }
@@ -175,13 +175,13 @@ fn established_terms_and_longer_words_are_allowed() {
         "for record in message.answers() {}",
         "// We recommend a clone for goodput, in forced mode.",
     ] {
-        assert_no_findings(&[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))]);
+        assert_no_findings(&[("crates/raft-log/src/lib.rs", &format!("//! Head.\n{line}\n"))]);
     }
 }
 
 #[test]
 fn vocabulary_check_skips_string_literals_in_tests() {
-    let path = "crates/log/tests/whole.rs";
+    let path = "crates/raft-log/tests/whole.rs";
     assert_no_findings(&[(path, "//! Head.\nlet key = \"answer\";\n")]);
     for line in ["let answer = \"key\";", "let key = \"key\"; // answer"] {
         assert_finding(&[(path, &format!("//! Head.\n{line}\n"))], path, "\"answer\"");
@@ -199,7 +199,7 @@ fn vocabulary_check_skips_code_in_markdown() {
 #[test]
 fn only_main_files_have_a_line_limit() {
     let long = format!("//! Head.\n{}", "// A line.\n".repeat(2000));
-    assert_no_findings(&[("crates/log/src/lib.rs", &long), ("testing/sim/src/main.rs", &long)]);
+    assert_no_findings(&[("crates/raft-log/src/lib.rs", &long), ("tests/tools/simulator/src/main.rs", &long)]);
     let main = format!("//! Head.\n{}", "// A line.\n".repeat(80));
     assert_finding(
         &[("crates/quorlite/src/main.rs", &main)],
@@ -215,8 +215,8 @@ fn missing_module_header_is_reported() {
         "#![allow(unsafe_code)]\n\n//! Head.\nunsafe fn f() {}\n",
     )]);
     assert_finding(
-        &[("crates/log/src/lib.rs", "use std::io;\n//! Late.\n")],
-        "crates/log/src/lib.rs:1:",
+        &[("crates/raft-log/src/lib.rs", "use std::io;\n//! Late.\n")],
+        "crates/raft-log/src/lib.rs:1:",
         "header",
     );
 }
@@ -225,14 +225,14 @@ fn missing_module_header_is_reported() {
 fn unsafe_and_openraft_are_restricted_to_listed_paths() {
     assert_no_findings(&[
         (
-            "crates/log/src/lib.rs",
+            "crates/raft-log/src/lib.rs",
             "//! Head.\n#![deny(unsafe_code)]\nconst A: &str = \"unsafe openraft\"; // unsafe\n",
         ),
         ("crates/store/src/raft/network.rs", "//! Head.\nuse openraft::Raft;\n"),
     ]);
     assert_finding(
-        &[("crates/log/src/disk.rs", "//! Head.\nunsafe { f() }\n")],
-        "crates/log/src/disk.rs:2:",
+        &[("crates/raft-log/src/disk.rs", "//! Head.\nunsafe { f() }\n")],
+        "crates/raft-log/src/disk.rs:2:",
         "unsafe",
     );
     let apply = [("crates/store/src/apply.rs", "//! Head.\nuse openraft::Raft;\n")];
@@ -248,27 +248,27 @@ fn todos_ignored_tests_and_inline_tests_are_reported() {
         "#[ignore = \"slow\"]",
     ] {
         assert_finding(
-            &[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
-            "crates/log/src/lib.rs:2:",
+            &[("crates/raft-log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
+            "crates/raft-log/src/lib.rs:2:",
             "`",
         );
     }
     let inline = "//! Head.\n#[cfg(test)]\nmod tests {\n}\n";
     assert_finding(
-        &[("crates/log/src/lib.rs", inline)],
-        "crates/log/src/lib.rs:3:",
+        &[("crates/raft-log/src/lib.rs", inline)],
+        "crates/raft-log/src/lib.rs:3:",
         "separate file",
     );
-    assert_no_findings(&[("crates/log/src/lib.rs", "//! Head.\n#[cfg(test)]\nmod tests;\n")]);
+    assert_no_findings(&[("crates/raft-log/src/lib.rs", "//! Head.\n#[cfg(test)]\nmod tests;\n")]);
 }
 
 #[test]
 fn doctests_are_reported() {
     let block = |language: &str| format!("//! Head.\n//!\n//! ```{language}\n//! f();\n//! ```\n");
-    assert_no_findings(&[("crates/log/src/lib.rs", &block("text"))]);
+    assert_no_findings(&[("crates/raft-log/src/lib.rs", &block("text"))]);
     assert_finding(
-        &[("crates/log/src/lib.rs", &block(""))],
-        "crates/log/src/lib.rs:3:",
+        &[("crates/raft-log/src/lib.rs", &block(""))],
+        "crates/raft-log/src/lib.rs:3:",
         "does not run doctests",
     );
 }
@@ -276,8 +276,8 @@ fn doctests_are_reported() {
 #[test]
 fn sleeps_in_tests_are_reported() {
     let text = "//! Head.\nstd::thread::sleep(pause);\n";
-    assert_no_findings(&[("crates/log/src/flush.rs", text)]);
-    for path in ["crates/log/tests/whole.rs", "crates/log/src/flush/tests.rs"] {
+    assert_no_findings(&[("crates/raft-log/src/flush.rs", text)]);
+    for path in ["crates/raft-log/tests/whole.rs", "crates/raft-log/src/flush/tests.rs"] {
         assert_finding(&[(path, text)], &format!("{path}:2:"), "thread::sleep");
         assert_finding(
             &[(path, "//! Head.\ntokio::time::sleep(pause).await;\n")],
@@ -290,7 +290,7 @@ fn sleeps_in_tests_are_reported() {
 #[test]
 fn vague_names_are_reported() {
     assert_no_findings(&[(
-        "crates/log/src/lib.rs",
+        "crates/raft-log/src/lib.rs",
         "//! Head.\nstruct Segment;\nfn getter() {}\nfn info() {}\n",
     )]);
     for line in [
@@ -301,14 +301,14 @@ fn vague_names_are_reported() {
         "type NodeInfo = u8;",
     ] {
         assert_finding(
-            &[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
-            "crates/log/src/lib.rs:2:",
+            &[("crates/raft-log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
+            "crates/raft-log/src/lib.rs:2:",
             "name",
         );
     }
     assert_finding(
-        &[("crates/log/src/util.rs", "//! Head.\n")],
-        "crates/log/src/util.rs:1:",
+        &[("crates/raft-log/src/util.rs", "//! Head.\n")],
+        "crates/raft-log/src/util.rs:1:",
         "util.rs",
     );
 }
@@ -316,14 +316,14 @@ fn vague_names_are_reported() {
 #[test]
 fn glob_imports_are_reported() {
     let glob = "//! Head.\nuse std::io::*;\n";
-    assert_finding(&[("crates/log/src/lib.rs", glob)], "crates/log/src/lib.rs:2:", "glob");
+    assert_finding(&[("crates/raft-log/src/lib.rs", glob)], "crates/raft-log/src/lib.rs:2:", "glob");
     assert_finding(
-        &[("crates/log/tests/whole.rs", glob)],
-        "crates/log/tests/whole.rs:2:",
+        &[("crates/raft-log/tests/whole.rs", glob)],
+        "crates/raft-log/tests/whole.rs:2:",
         "glob",
     );
     assert_no_findings(&[(
-        "crates/log/src/lib/tests.rs",
+        "crates/raft-log/src/lib/tests.rs",
         "//! Head.\nuse super::*;\nuse proptest::prelude::*;\n",
     )]);
 }
@@ -341,14 +341,14 @@ fn machine_specific_paths_are_reported() {
 fn cited_invariants_must_be_defined() {
     let page = ("ARCHITECTURE.md", "| # | name |\n| --- | --- |\n| D1 | durable |\n");
     let unknown = "//! Flushes first (D2).\n";
-    assert_no_findings(&[page, ("crates/log/src/lib.rs", "//! Flushes first (D1).\n")]);
+    assert_no_findings(&[page, ("crates/raft-log/src/lib.rs", "//! Flushes first (D1).\n")]);
     assert_finding(
-        &[page, ("crates/log/src/lib.rs", unknown)],
-        "crates/log/src/lib.rs:1:",
+        &[page, ("crates/raft-log/src/lib.rs", unknown)],
+        "crates/raft-log/src/lib.rs:1:",
         "D2 has no row",
     );
     // Longer words and fuzzer inputs can look like invariant numbers, but are not citations.
-    assert_no_findings(&[page, ("crates/log/src/lib.rs", "//! CD2, D2x and D200.\n")]);
+    assert_no_findings(&[page, ("crates/raft-log/src/lib.rs", "//! CD2, D2x and D200.\n")]);
     assert_no_findings(&[page, ("fuzz/corpus/frames", unknown)]);
 }
 
@@ -360,8 +360,8 @@ fn cited_pages_must_exist() {
     assert_no_findings(&[page, api, readme]);
     assert_finding(&[page, api], "docs/formats.md:1:", "README.md is not");
     assert_finding(
-        &[("crates/log/src/lib.rs", "//! Head, as design.md has it.\n")],
-        "crates/log/src/lib.rs:1:",
+        &[("crates/raft-log/src/lib.rs", "//! Head, as design.md has it.\n")],
+        "crates/raft-log/src/lib.rs:1:",
         "design.md is not",
     );
 }
@@ -370,7 +370,7 @@ fn cited_pages_must_exist() {
 fn cited_page_may_follow_parent_directories_or_a_shell_variable() {
     let page = ("docs/api.md", "# API\n");
     let source = "//! Head.\nlet page = package.join(\"../../docs/api.md\");\n";
-    assert_no_findings(&[page, ("crates/log/tests/api/pages.rs", source)]);
+    assert_no_findings(&[page, ("crates/raft-log/tests/api/pages.rs", source)]);
     for root in ["$ROOT", "\"$ROOT\"", "${ROOT}"] {
         let readme = ("README.md", &*format!("cat {root}/docs/api.md\n"));
         assert_no_findings(&[page, readme]);
@@ -383,13 +383,13 @@ fn cited_page_may_follow_parent_directories_or_a_shell_variable() {
 
 #[test]
 fn section_citations_must_name_a_published_work() {
-    let path = "crates/log/src/lib.rs";
+    let path = "crates/raft-log/src/lib.rs";
     assert_no_findings(&[(path, "//! Source: Raft thesis §6.4.\n")]);
     for text in [
         "//! Counts rows (spec §5.2).\n",
         "//! Counts rows (design: determinism).\n",
     ] {
-        assert_finding(&[(path, text)], "crates/log/src/lib.rs:1:", "state the fact directly");
+        assert_finding(&[(path, text)], "crates/raft-log/src/lib.rs:1:", "state the fact directly");
     }
 }
 
@@ -419,17 +419,17 @@ fn the_modules_of_store_depend_in_one_direction() {
 #[test]
 fn undeclared_modules_are_reported() {
     let parts = (
-        "crates/log/src/lib.rs",
+        "crates/raft-log/src/lib.rs",
         "//! Head.\nmod disk;\n#[cfg(test)]\nmod tests {\n    mod disk;\n}\n",
     );
     assert_no_findings(&[
         parts,
-        ("crates/log/src/disk.rs", "//! Head.\n"),
-        ("crates/log/src/tests/disk.rs", "//! Head.\n"),
+        ("crates/raft-log/src/disk.rs", "//! Head.\n"),
+        ("crates/raft-log/src/tests/disk.rs", "//! Head.\n"),
     ]);
     assert_finding(
-        &[parts, ("crates/log/src/tests/other.rs", "//! Head.\n")],
-        "crates/log/src/tests/other.rs:1:",
+        &[parts, ("crates/raft-log/src/tests/other.rs", "//! Head.\n")],
+        "crates/raft-log/src/tests/other.rs:1:",
         "mod other;",
     );
 }

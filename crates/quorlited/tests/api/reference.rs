@@ -105,7 +105,7 @@ fn cli_page_is_current() {
 
 #[test]
 fn error_codes_page_is_current() {
-    let openapi = fs::read_to_string(repository_root().join("crates/http/src/openapi.yaml")).unwrap();
+    let openapi = fs::read_to_string(repository_root().join("crates/http-api/src/openapi.yaml")).unwrap();
     let mut text = format_table_header(
         "Codes",
         &["Code", "HTTP status", "Meaning", "Write applied?", "Safe to retry?"],

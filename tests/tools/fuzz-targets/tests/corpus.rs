@@ -54,7 +54,7 @@ fn all_targets_pass_on_their_corpus_and_seeds() {
 /// Loads a corpus file, which has one base64-encoded input per line.
 fn load_corpus(target: &Target) -> Vec<Vec<u8>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../fuzz/corpus")
+        .join("../../../fuzz/corpus")
         .join(target.name);
     let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     text.lines()
