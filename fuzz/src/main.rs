@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
 use peak_alloc::PeakAlloc;
-use targets::{Meter, TARGETS, Target};
+use fuzz_targets::{Meter, TARGETS, Target};
 
 mod seeds;
 

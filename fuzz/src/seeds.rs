@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use targets::{TARGETS, Target};
+use fuzz_targets::{TARGETS, Target};
 
 /// Creates one subdirectory of `dir` per target.
 pub fn write_all(dir: &Path) -> io::Result<()> {

@@ -21,11 +21,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::entry::{LoadChunk, LoadFormat, SettingsChange};
-use command::request::ReadLevel;
 use common::{Backoff, duration};
 use flate2::read::MultiGzDecoder;
 use futures_util::StreamExt;
+use protocol::entry::{LoadChunk, LoadFormat, SettingsChange};
+use protocol::request::ReadLevel;
 use service::counters::{add, increment};
 use service::{Service, is_database};
 use store::Node;

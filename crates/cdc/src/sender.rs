@@ -12,8 +12,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::json::changes::{ChangeView, PartCounter, write_gap};
-use http::json::writer::{JsonWriter, Pretty};
+use http_api::json::changes::{ChangeView, PartCounter, write_gap};
+use http_api::json::writer::{JsonWriter, Pretty};
 use memory::Exhausted;
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;

@@ -23,8 +23,8 @@
 use std::io;
 
 use bytes::Bytes;
-use command::entry::ClusterSettings;
 use prost::Message;
+use protocol::entry::ClusterSettings;
 use service::operation::ForwardedRequest;
 use service::route::{NodeDescription, PeerRecord};
 use service::{Credentials, Error, Permission};
@@ -260,7 +260,7 @@ pub struct ResponseHead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum PayloadKind {
-    /// A [`command::request::WriteReply`], as one chunk.
+    /// A [`protocol::request::WriteReply`], as one chunk.
     Reply = 0,
     /// Chunks of rows, or of a backup.
     Body = 1,

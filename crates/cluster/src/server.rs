@@ -358,7 +358,7 @@ impl Connection {
                 // accumulate here. If this reply does not fit within the memory limit, send it without its statement
                 // results.
                 if Share::Results.reserve(service::reply_bytes(&reply)).is_err() {
-                    reply = reply.without_results(command::request::RESULTS_EXCEED_MEMORY);
+                    reply = reply.without_results(protocol::request::RESULTS_EXCEED_MEMORY);
                 }
                 self.send_buffered(id, PayloadKind::Reply, encode_reply(reply)).await;
             }

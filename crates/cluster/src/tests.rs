@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::request::{Statement, WriteReply};
-use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay};
 use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransport};
+use protocol::request::{Statement, WriteReply};
+use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay};
 use service::testing::{TEST_TIMEOUT, open_node, test_options};
 use service::{Caller, Error, ResponseBody, Served, Service, SqlRequest};
 use store::Node;

@@ -17,12 +17,12 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::changes::Change;
-use command::request::Statement;
-use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::{StreamExt, stream};
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use prost::Message;
+use protocol::changes::Change;
+use protocol::request::Statement;
+use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{
@@ -292,7 +292,7 @@ impl MessageSource for Subscription {
 
 /// Checks whether `text` contains more than one statement.
 fn has_multiple_statements(text: &str) -> bool {
-    sql::split_statements(text).nth(1).is_some()
+    sql_syntax::split_statements(text).nth(1).is_some()
 }
 
 fn rejection_error(reason: &str) -> Error {

@@ -12,13 +12,13 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
 use common::duration;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri, Version};
 use memory::{Exhausted, Reservation, Share};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};

@@ -9,11 +9,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use command::request::RequestFailure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
 use memory::{Exhausted, OutputBuffer, Share};
+use protocol::request::RequestFailure;
 use service::TruncatedBody;
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};

@@ -87,7 +87,7 @@ pub struct SessionContext {
     /// The counters before the first statement.
     #[prost(message, required, tag = "1")]
     pub counters: SessionCounters,
-    /// The settings that the session has changed with a PRAGMA, with one bit for each `sql::Setting`.
+    /// The settings that the session has changed with a PRAGMA, with one bit for each `sql_syntax::Setting`.
     #[prost(uint32, tag = "2")]
     pub overridden_settings: u32,
     /// The values of the overridden settings, with the same bit layout as `overridden_settings`. A set bit means that

@@ -44,8 +44,8 @@ fn main() -> ExitCode {
         (Some("rqbench"), _) => bench::run_rqbench(&args),
         (_, [command, flag, rest @ ..]) if command == "bench" && flag == "--rqbench" => bench::run_rqbench(rest),
         #[cfg(target_os = "linux")]
-        (_, [command, flag, descriptor, _, rest @ ..]) if command == "run" && flag == ::run::GUARD_FLAG => {
-            ::run::guard(descriptor, rest)
+        (_, [command, flag, descriptor, _, rest @ ..]) if command == "run" && flag == supervisor::GUARD_FLAG => {
+            supervisor::guard(descriptor, rest)
                 .map(|()| ExitCode::SUCCESS)
                 .map_err(Into::into)
         }

@@ -1,4 +1,4 @@
-//! Command-line parsing for `quorlite run`. The `run` crate implements the subcommand, which runs a SQLite application
+//! Command-line parsing for `quorlite run`. The `supervisor` crate implements the subcommand, which runs a SQLite application
 //! on one of several machines with automatic failover.
 
 #![cfg_attr(
@@ -128,27 +128,31 @@ pub fn main(arguments: RunArguments) -> anyhow::Result<ExitCode> {
     };
     let access = NodePool::new(arguments.security.resolve(endpoints)?, CONNECT_TIMEOUT)?;
     let output = match (arguments.operation, arguments.application) {
-        (Some(Operation::Status { metrics: true }), None) => run::status(&access, run::StatusFormat::Metrics)?,
-        (Some(Operation::Status { metrics: false }), None) => run::status(&access, run::StatusFormat::Text)?,
-        (Some(Operation::Move { name, to }), None) => run::move_application(&access, &name, to.as_deref())?,
-        (Some(Operation::Export { name, data }), None) => run::export_application(&access, &name, &data)?,
-        (Some(Operation::Remove { name }), None) => run::remove_application(&access, &name)?,
+        (Some(Operation::Status { metrics: true }), None) => {
+            supervisor::status(&access, supervisor::StatusFormat::Metrics)?
+        }
+        (Some(Operation::Status { metrics: false }), None) => {
+            supervisor::status(&access, supervisor::StatusFormat::Text)?
+        }
+        (Some(Operation::Move { name, to }), None) => supervisor::move_application(&access, &name, to.as_deref())?,
+        (Some(Operation::Export { name, data }), None) => supervisor::export_application(&access, &name, &data)?,
+        (Some(Operation::Remove { name }), None) => supervisor::remove_application(&access, &name)?,
         (None, Some(application)) => {
-            let options = run::RunOptions {
+            let options = supervisor::RunOptions {
                 name: application.name,
                 dir: application.data,
                 excludes: application.exclude,
                 port: application.port,
                 address: application.address,
                 local_changes: match (application.import, application.discard) {
-                    (true, _) => run::LocalChangePolicy::Import,
-                    (_, true) => run::LocalChangePolicy::Discard,
-                    _ => run::LocalChangePolicy::Cautious,
+                    (true, _) => supervisor::LocalChangePolicy::Import,
+                    (_, true) => supervisor::LocalChangePolicy::Discard,
+                    _ => supervisor::LocalChangePolicy::Cautious,
                 },
                 command: application.command,
             };
             return Ok(ExitCode::from(
-                u8::try_from(run::run(&access, &options)?).unwrap_or(u8::MAX),
+                u8::try_from(supervisor::run(&access, &options)?).unwrap_or(u8::MAX),
             ));
         }
         _ => return Err(UsageError("run: put the options after the name of the subcommand".to_owned()).into()),

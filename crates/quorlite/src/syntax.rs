@@ -1,7 +1,9 @@
-//! SQL helpers that only the shell needs, in addition to the `sql` crate: quoting, keywords for highlighting and
+//! SQL helpers that only the shell needs, in addition to the `sql-syntax` crate: quoting, keywords for highlighting and
 //! completion, and finding the position of an error in a statement.
 
-use sql::{SplitState, StatementKind, TokenKind, begins_with, classify, is_one_of, lex, split_statements, tokenize};
+use sql_syntax::{
+    SplitState, StatementKind, TokenKind, begins_with, classify, is_one_of, lex, split_statements, tokenize,
+};
 
 #[cfg(test)]
 mod tests;
@@ -64,7 +66,7 @@ pub fn statement_continues_in(text: &str, next: &str) -> bool {
     if lex(text).any(|token| token.kind == TokenKind::Comment { is_unterminated: true }) {
         return true;
     }
-    let last = split_statements(text).last().filter(|_| !sql::is_complete(text));
+    let last = split_statements(text).last().filter(|_| !sql_syntax::is_complete(text));
     let (Some(last), Some(first)) = (last, lex(next).find(|token| !token.kind.is_blank())) else {
         return false;
     };
@@ -98,7 +100,7 @@ pub fn to_sqlite_syntax(statement: &str) -> &str {
     let rest_is_in = |known: &[&str]| tokenize(statement).skip(1).all(|word| is_one_of(word, known));
     let verb = tokenize(statement).next().unwrap_or_default();
     match verb.to_ascii_uppercase().as_str() {
-        "BEGIN" | "START" if rest_is_in(POSTGRESQL_BEGIN_WORDS) => match sql::contains_word(statement, "ONLY") {
+        "BEGIN" | "START" if rest_is_in(POSTGRESQL_BEGIN_WORDS) => match sql_syntax::contains_word(statement, "ONLY") {
             true => "BEGIN READONLY",
             false => "BEGIN",
         },

@@ -35,8 +35,8 @@ use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
 use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search};
 use discovery::DiscoveryBackend;
-use http::server::{self, ShutdownHandle};
-use http::{ApiOptions, ApiState};
+use http_api::server::{self, ShutdownHandle};
+use http_api::{ApiOptions, ApiState};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Service, VERSION};
 use store::environment::crash_guard::CrashGuard;
@@ -429,7 +429,7 @@ impl Listeners {
             .http
             .tls
             .as_ref()
-            .map(|tls| tls.create_acceptor(http::ALPN_PROTOCOLS));
+            .map(|tls| tls.create_acceptor(http_api::ALPN_PROTOCOLS));
         let https = https.transpose().map_err(could_not("configure TLS for the HTTP API"))?;
         let node_tls = config.cluster.tls.as_ref();
         let node_tls = node_tls.map(|tls| tls.create_inter_node_tls(&config.cluster.peer_verification));

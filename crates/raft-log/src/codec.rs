@@ -9,7 +9,7 @@
 //! * A frame contains its own file offset, so a misplaced frame never validates either.
 
 use bytes::Bytes;
-use command::Position;
+use protocol::Position;
 
 use crate::{LogMetadata, LogRecord};
 

@@ -24,7 +24,7 @@
 use std::sync::Arc;
 use std::thread;
 
-use command::{Position, fault};
+use protocol::{Position, fault};
 use tracing::debug;
 
 use crate::codec::{self, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};

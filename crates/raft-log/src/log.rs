@@ -14,8 +14,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::Position;
 use parking_lot::{Condvar, Mutex, MutexGuard};
+use protocol::Position;
 
 use crate::codec::{self, FrameBody, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
 use crate::disk::LogDisk;

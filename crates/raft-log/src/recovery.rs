@@ -29,7 +29,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::Position;
+use protocol::Position;
 use tracing::{info, warn};
 
 use crate::codec::{self, FRAME_HEADER_BYTES, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};

@@ -11,8 +11,8 @@ mod threads;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::Position;
 use parking_lot::Mutex;
+use protocol::Position;
 
 use super::{Error, LogOptions, LogRecord};
 use crate::testing::MemDisk;

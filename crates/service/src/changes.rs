@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use auth::Permission;
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::node::ReadRequest;
 use tokio::time::Instant;
 

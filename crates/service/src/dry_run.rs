@@ -1,7 +1,7 @@
 //! Dry runs, which return the results of a write request without changing the database.
 
 use auth::Permission;
-use command::request::{RequestKind, WriteReply, WriteRequest};
+use protocol::request::{RequestKind, WriteReply, WriteRequest};
 
 use crate::sql::check_request;
 use crate::{Caller, Error, Service, SqlRequest, authorize};

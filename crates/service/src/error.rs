@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use command::error::SqlError;
+use protocol::error::SqlError;
 use store::error::{WriteOutcome, error_chain};
 
 #[cfg(test)]

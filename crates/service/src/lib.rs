@@ -36,8 +36,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use command::entry::ClusterSettings;
-use command::request::{ForwardKey, IdempotencyKey, KeyOrigin};
+use protocol::entry::ClusterSettings;
+use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
 use store::member::{ClusterMember, Peer};
 use store::metrics::StoreMetrics;
@@ -61,7 +61,7 @@ pub use auth::{
     AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
     client_network,
 };
-pub use command::request::ReadLevel;
+pub use protocol::request::ReadLevel;
 pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
 pub use store::error::WriteOutcome;

@@ -11,8 +11,8 @@
 use std::time::Duration;
 
 use auth::{Credentials, Permission};
-use command::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
-use command::request::{IdempotencyKey, ReadLevel, SessionContext, Statement, WriteReply};
+use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
+use protocol::request::{IdempotencyKey, ReadLevel, SessionContext, Statement, WriteReply};
 use store::Node;
 use store::member::{NodeId, RemovalPolicy};
 use store::node::load::LoadRequest;

@@ -22,12 +22,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
-use ::sql::{begins_with, contains_word};
 use auth::CallerIdentity;
-use command::request::{OutcomeKind, Statement, WriteReply};
-use command::rows::RowEncoder;
 use common::Backoff;
 use memory::{Reservation, Share};
+use protocol::request::{OutcomeKind, Statement, WriteReply};
+use protocol::rows::RowEncoder;
+use sql_syntax::{begins_with, contains_word};
 use store::error::WriteOutcome;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
@@ -534,7 +534,7 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         return Ok(QueueResult::Applied(reply.index));
     };
     match failure.code.as_str() {
-        command::request::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
+        protocol::request::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
         NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
         OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
         _ => Ok(QueueResult::Failed {

@@ -32,11 +32,11 @@ use std::time::{Duration, Instant};
 
 use auth::Permission;
 use bytes::Bytes;
-use command::error::{SQLITE_NOMEM, SqlError};
-use command::request::{ReadLevel, Statement, StatementDescription};
-use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
 use memory::{Exhausted, Share};
+use protocol::error::{SQLITE_NOMEM, SqlError};
+use protocol::request::{ReadLevel, Statement, StatementDescription};
+use protocol::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
 use store::Node;
 use store::environment::Runner;

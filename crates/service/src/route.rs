@@ -31,9 +31,9 @@ use std::io;
 use std::time::Duration;
 
 use auth::Permission;
-use command::request::WriteReply;
-use command::rows::RowEncoder;
 use net::{BoxFuture, ConnectionError};
+use protocol::request::WriteReply;
+use protocol::rows::RowEncoder;
 use store::member::{NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;

@@ -25,12 +25,12 @@
 mod keyed;
 mod state;
 
-use command::error::{SQLITE_MISUSE, SqlError};
-use command::request::{
+use protocol::error::{SQLITE_MISUSE, SqlError};
+use protocol::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
     StatementResult, Value, WriteCounters, WriteReply,
 };
-use sql::{BeginMode, Control, Setting, StatementKind};
+use sql_syntax::{BeginMode, Control, Setting, StatementKind};
 
 use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
 use crate::sql::make_rejected_reply;
@@ -190,7 +190,7 @@ impl<'r> Session<'r> {
         }
         let failed_commit = self.state.failed_commit.take();
         let only = match sql.statements.as_slice() {
-            [only] if only.condition.is_none() => sql::classify(&only.sql),
+            [only] if only.condition.is_none() => sql_syntax::classify(&only.sql),
             _ => StatementKind::Other,
         };
         match (only, self.state.transaction) {
@@ -248,8 +248,10 @@ impl<'r> Session<'r> {
             let text = "users restricted to specific tables cannot describe statements";
             return Err(Error::new(FailureKind::Unauthorized, text));
         }
-        let first = sql::split_statements(text).next().unwrap_or_default();
-        if let StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) = sql::classify(first) {
+        let first = sql_syntax::split_statements(text).next().unwrap_or_default();
+        if let StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) =
+            sql_syntax::classify(first)
+        {
             return Ok(StatementDescription {
                 is_readonly: true,
                 ..StatementDescription::default()
@@ -303,11 +305,11 @@ impl<'r> Session<'r> {
         }
         let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
         let mut kinds = statements.iter().enumerate().flat_map(|(position, statement)| {
-            sql::split_statements(&statement.sql).map(move |text| (position, sql::classify(text)))
+            sql_syntax::split_statements(&statement.sql).map(move |text| (position, sql_syntax::classify(text)))
         });
         let (mut changes, mut is_in_transaction) = (Vec::new(), self.state.transaction.is_some());
         let has_savepoints = !self.state.savepoints.is_empty();
-        let is_single = matches!(statements, [only] if sql::split_statements(&only.sql).nth(1).is_none());
+        let is_single = matches!(statements, [only] if sql_syntax::split_statements(&only.sql).nth(1).is_none());
         let check = |(position, kind)| {
             match &kind {
                 StatementKind::Control(Control::Begin(_)) => is_in_transaction = true,

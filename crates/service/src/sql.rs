@@ -12,12 +12,12 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use command::entry::AbortTransaction;
-use command::error::{SQLITE_INTERRUPT, SqlError};
-use command::request::{
+use protocol::entry::AbortTransaction;
+use protocol::error::{SQLITE_INTERRUPT, SqlError};
+use protocol::request::{
     IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest,
 };
-use command::rows::RowEncoder;
+use protocol::rows::RowEncoder;
 use sqlite::QueryOptions;
 use store::node::write_queue::WriteOptions;
 use store::node::{ABORTED_CODE, ReadRequest};
@@ -229,7 +229,7 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<OperationResponse, RouteError> {
         let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
-        let (mut session, bit) = (sql.session.unwrap_or_default(), sql::Setting::ForeignKeys.bit());
+        let (mut session, bit) = (sql.session.unwrap_or_default(), sql_syntax::Setting::ForeignKeys.bit());
         if session.setting(bit).is_none() {
             session.set(bit, backend.node.enforces_foreign_keys());
         }
@@ -325,8 +325,9 @@ pub(crate) fn into_body(response: OperationResponse) -> Result<ResponseBody, Err
 /// condition. In the common case, this avoids preparing the statements to classify them.
 fn is_obvious_write(statements: &[Statement]) -> bool {
     const WRITE_KEYWORDS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
-    let is_write =
-        |statement: &Statement| statement.condition.is_some() || sql::begins_with(&statement.sql, &WRITE_KEYWORDS);
+    let is_write = |statement: &Statement| {
+        statement.condition.is_some() || sql_syntax::begins_with(&statement.sql, &WRITE_KEYWORDS)
+    };
     statements.iter().any(is_write)
 }
 
@@ -394,7 +395,7 @@ pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Err
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {
-    sql::Pragma::parse(sql).is_some_and(|pragma| {
+    sql_syntax::Pragma::parse(sql).is_some_and(|pragma| {
         pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
             || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
     })

@@ -30,14 +30,14 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use auth::Permission;
-use command::entry::AbortTransaction;
-use command::request::{
+use common::duration;
+use net::BoxFuture;
+use protocol::entry::AbortTransaction;
+use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementDescription,
     StatementResult,
 };
-use command::rows::RowEncoder;
-use common::duration;
-use net::BoxFuture;
+use protocol::rows::RowEncoder;
 use store::error::WriteOutcome;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction};
 use tokio::time::Instant;

@@ -18,13 +18,13 @@ use std::time::{Duration, Instant, SystemTime};
 
 use auth::Permission;
 use bytes::Bytes;
-use command::entry;
-use command::request::ReadLevel;
-use command::request::{IdempotencyKey, WriteReply};
-use command::rows::RowEncoder;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use net::BoxFuture;
+use protocol::entry;
+use protocol::request::ReadLevel;
+use protocol::request::{IdempotencyKey, WriteReply};
+use protocol::rows::RowEncoder;
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
 use store::node::archive::ArchiveReplay;

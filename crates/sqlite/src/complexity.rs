@@ -100,7 +100,7 @@ fn estimate_cost<'q>(sql: &'q str, mut on_token: impl FnMut(&'q str)) -> ParseCo
     let mut has_values = false;
     let mut last = "";
     let is_trigger = is_trigger(sql);
-    for token in sql::tokenize(sql) {
+    for token in sql_syntax::tokenize(sql) {
         on_token(token);
         tokens += 1;
         let depth = groups.len();
@@ -165,7 +165,7 @@ fn is_name(token: &str) -> bool {
 
 /// Returns whether the statement is a CREATE TRIGGER, which contains other statements.
 fn is_trigger(sql: &str) -> bool {
-    let mut first = sql::tokenize(sql).take(6);
+    let mut first = sql_syntax::tokenize(sql).take(6);
     first.next().is_some_and(|token| token.eq_ignore_ascii_case("CREATE"))
         && first.any(|token| token.eq_ignore_ascii_case("TRIGGER"))
 }
@@ -216,7 +216,7 @@ pub(crate) fn check_schema_size(connection: &Connection) -> rusqlite::Result<Res
     if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
         let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
         for text in statement.query_map([], |row| column_text(row, 0))? {
-            tokens += sql::tokenize(&text?).count();
+            tokens += sql_syntax::tokenize(&text?).count();
         }
     }
     Ok(match bytes <= SCHEMA_BYTES_MAX && tokens <= SCHEMA_TOKENS_MAX {
@@ -266,7 +266,7 @@ impl<'v> ViewStackEstimator<'v> {
         self.estimates.insert(name, 0);
         let (definitions, mut referenced_views) = (self.definitions, BTreeSet::new());
         let own = estimate_cost(definitions.get(name)?, |token| {
-            let token = sql::unquoted(token).to_ascii_lowercase();
+            let token = sql_syntax::unquoted(token).to_ascii_lowercase();
             referenced_views.extend(definitions.get_key_value(&token).map(|(view, _)| view.as_str()));
         });
         let own = GROUP_STACK_BYTES + own.stack_bytes;

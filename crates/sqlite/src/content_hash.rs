@@ -18,8 +18,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::Position;
-use command::rows::CellRef;
+use protocol::Position;
+use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 use xxhash_rust::xxh3::Xxh3;
 

@@ -1,7 +1,7 @@
 //! The error type of this crate, with one variant for each case that callers handle differently.
 //!
 //! These errors abort an operation on the local node. The failure of a client's SQL statement is not represented here.
-//! It is a regular result (`command::request::StatementResult`) that carries SQLite's code and message.
+//! It is a regular result (`protocol::request::StatementResult`) that carries SQLite's code and message.
 
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;

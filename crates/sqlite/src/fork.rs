@@ -29,13 +29,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use command::request::{RequestKind, SessionCounters, Statement, StatementDescription};
-use command::rows::CellRef;
 use memory::Share;
 use parking_lot::Mutex;
+use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
+use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
-use sql::Setting;
+use sql_syntax::Setting;
 
 use crate::accounting::{self, MemoryScope};
 use crate::disk;
@@ -484,7 +484,8 @@ impl Fork {
     /// `None` for a PRAGMA. A PRAGMA does not depend on the schema, and must not be prepared here, because some PRAGMAs
     /// take effect as soon as they are prepared.
     pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
-        let verb = sql::tokenize(text).find(|word| !sql::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
+        let verb =
+            sql_syntax::tokenize(text).find(|word| !sql_syntax::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
         let connection = self
             .connection
             .as_ref()

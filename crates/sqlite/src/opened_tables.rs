@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::OptionalExtension;
 use rusqlite::ffi::{SQLITE_CORRUPT, SQLITE_ERROR, SQLITE_TOOBIG};
 

@@ -27,10 +27,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
-use command::fault;
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
+use protocol::fault;
 
 use crate::disk::{self, TemporaryFile};
 use crate::identifier;

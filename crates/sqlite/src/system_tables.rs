@@ -16,9 +16,9 @@
 //! hash.
 
 use bytes::Bytes;
-use command::Position;
-use command::request::SessionCounters;
-use command::rows::CellRef;
+use protocol::Position;
+use protocol::request::SessionCounters;
+use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension};

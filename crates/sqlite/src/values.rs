@@ -13,8 +13,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementResult, Value, WriteReply};
-use command::rows::{CellRef, Columns};
+use protocol::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementResult, Value, WriteReply};
+use protocol::rows::{CellRef, Columns};
 use rusqlite::ffi::{SQLITE_RANGE, SQLITE_TOOBIG};
 
 use crate::accounting;

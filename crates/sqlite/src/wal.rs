@@ -9,7 +9,7 @@ use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use command::fault;
+use protocol::fault;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk;

@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::request::{RequestKind, Statement, WriteRequest};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::{RequestKind, Statement, WriteRequest};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::open::open_reader;
 use sqlite::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,

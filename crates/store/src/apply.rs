@@ -48,11 +48,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
-use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange};
-use command::fault;
-use command::request::{IdempotencyKey, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange};
+use protocol::fault;
+use protocol::request::{IdempotencyKey, WriteReply, WriteRequest};
 use sqlite::{
     AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy,
     reply_bytes,
@@ -72,7 +72,7 @@ use crate::environment::crash_guard::CrashGuard;
 pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
 #[cfg(debug_assertions)]
 pub use crate::apply::thread::set_batch_listener;
-pub use command::Position;
+pub use protocol::Position;
 pub use sqlite::Error;
 
 #[cfg(test)]
@@ -696,7 +696,7 @@ impl Applier {
         let reply = with_entry_index(executed.reply, entry);
         // The reply to a client key is replicated state, so it must be the same on every node (invariant D3).
         let origin = write.key.as_ref().and_then(|key| key.origin.as_ref());
-        let summary = (executed.has_node_local_rows && matches!(origin, Some(command::request::KeyOrigin::Client(_))))
+        let summary = (executed.has_node_local_rows && matches!(origin, Some(protocol::request::KeyOrigin::Client(_))))
             .then(|| reply.without_results("its results differ between nodes and are not stored for a retry"));
         self.store_key(entry, write.key.as_ref(), summary.as_ref().unwrap_or(&reply))?;
         Ok(EntryOutcome::Applied(reply))

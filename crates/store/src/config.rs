@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use command::entry::ClusterSettings;
+use protocol::entry::ClusterSettings;
 use sqlite::Extensions;
 use tracing::warn;
 
@@ -92,7 +92,7 @@ pub struct Config {
     /// The new membership with which to recover a cluster that has permanently lost its quorum.
     pub recovery: Option<Vec<RecoveryMember>>,
     /// Options for the Raft log.
-    pub log: log::LogOptions,
+    pub log: raft_log::LogOptions,
     /// The SQLite version that this node reports to its peers. Tests override it to simulate an upgrade.
     pub sqlite_version: String,
 }
@@ -139,7 +139,7 @@ impl Config {
             stops_when_removed: false,
             reap_timeouts: ReapTimeouts::default(),
             recovery: None,
-            log: log::LogOptions::default(),
+            log: raft_log::LogOptions::default(),
             sqlite_version: sqlite::version().to_owned(),
         }
     }

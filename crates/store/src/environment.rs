@@ -39,7 +39,7 @@ pub struct Environment {
     /// Connections to peers.
     pub transport: Arc<dyn Transport>,
     /// The disk that stores the log.
-    pub disk: Arc<dyn log::LogDisk>,
+    pub disk: Arc<dyn raft_log::LogDisk>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// The source of random numbers.
@@ -153,9 +153,9 @@ pub struct HostMachine {
 }
 
 /// Opens the log directory inside the data directory `dir` on the real file system, creating it if necessary.
-pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn log::LogDisk>, Error> {
+pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn raft_log::LogDisk>, Error> {
     let failed = Error::io(format!("could not create data directory {}", dir.display()));
-    Ok(Arc::new(log::FsDisk::new(dir.join(LOG_DIR)).map_err(failed)?))
+    Ok(Arc::new(raft_log::FsDisk::new(dir.join(LOG_DIR)).map_err(failed)?))
 }
 
 /// The low-priority runtime for database transfers, started on first use.

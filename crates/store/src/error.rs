@@ -151,7 +151,7 @@ pub enum Error {
     },
     /// The Raft log failed.
     #[error("log")]
-    Log(#[from] log::Error),
+    Log(#[from] raft_log::Error),
     /// SQLite failed for a reason that is local to this node, such as a disk error. Such a failure is never recorded as
     /// a statement's result (invariant D4).
     #[error("database")]

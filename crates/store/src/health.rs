@@ -30,9 +30,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use command::entry::ExtensionId;
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::entry::ExtensionId;
 use sqlite::limits::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{ContentSnapshot, Generation, IntegrityStatus, QueryCancelToken, SnapshotLimits, VerificationResult};

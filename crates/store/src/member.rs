@@ -66,7 +66,7 @@ pub struct RecoveryMember {
     pub voter: bool,
     /// The first log entry that the member discards, together with all later entries, even if they are committed. Only
     /// valid if this is the only member.
-    pub discard_from: Option<command::Position>,
+    pub discard_from: Option<protocol::Position>,
 }
 
 /// Whether a member may be removed even if the cluster would then lose its quorum.

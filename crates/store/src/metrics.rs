@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 
 #[cfg(test)]
 mod tests;

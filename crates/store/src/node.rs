@@ -30,11 +30,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
-use command::fault;
-use command::request::{IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest};
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
+use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
+use protocol::fault;
+use protocol::request::{IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::ReaderPool;
 use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
@@ -79,7 +79,7 @@ pub(crate) struct Inner {
     pub former_cluster_ids: Vec<u64>,
     pub raft_node: Arc<RaftNode>,
     pub executor: Executor,
-    pub log: log::Log,
+    pub log: raft_log::Log,
     pub databases: Arc<Databases>,
     pub changes: ChangeLog,
     pub flags: FlagSettings,
@@ -620,7 +620,7 @@ impl Node {
         let metrics = inner.raft_node.metrics();
         let log = inner.log.status();
         let voter = self.is_voter();
-        let pair = |at: Option<command::Position>| at.map_or((0, 0), |at| (at.index, at.term));
+        let pair = |at: Option<protocol::Position>| at.map_or((0, 0), |at| (at.index, at.term));
         let snapshot = *inner.raft_node.progress.last_snapshot.borrow();
         let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
         let applied_state = &inner.raft_node.progress.apply_status;

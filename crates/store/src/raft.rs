@@ -30,8 +30,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::request::WriteReply;
-use command::{Position, fault};
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use openraft::async_runtime::watch::WatchReceiver;
@@ -39,6 +37,8 @@ use openraft::error::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, I
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Config, ServerState, SnapshotPolicy};
 use parking_lot::Mutex;
+use protocol::request::WriteReply;
+use protocol::{Position, fault};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::warn;
@@ -508,7 +508,7 @@ impl RaftNode {
     }
 
     /// Proposes a batch. Raft either appends all proposals as consecutive entries or rejects them all, which
-    /// [`command::entry::Command::executed_at`] relies on. If this future is dropped, nothing is appended.
+    /// [`protocol::entry::Command::executed_at`] relies on. If this future is dropped, nothing is appended.
     pub(crate) async fn propose_batch(&self, proposals: Vec<Proposal>) -> ProposalResults {
         let Ok(results) = self.raft.client_write_many(proposals).await else {
             return stream::empty().boxed();

@@ -15,7 +15,7 @@ use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
-use command::Position;
+use protocol::Position;
 use tracing::{error, info, warn};
 
 use crate::apply::recovery_hints::RecoveryHints;
@@ -60,7 +60,7 @@ const REJOIN_HINT: &str = "move the data directory to a safe place and rejoin th
 pub(crate) async fn reconcile(
     dir: &Path,
     id: NodeId,
-    log: &log::Log,
+    log: &raft_log::Log,
     executor: &Executor,
     applied: &LastApplied,
 ) -> Result<(), Error> {
@@ -159,7 +159,7 @@ fn describe_stale_vote(vote_term: u64, at: Position) -> String {
 async fn ensure_vote_is_current(
     dir: &Path,
     id: NodeId,
-    log: &log::Log,
+    log: &raft_log::Log,
     at: Position,
     applied: &LastApplied,
 ) -> Result<(), Error> {
@@ -211,13 +211,13 @@ pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result
 ///   vote (invariant D1).
 pub(crate) struct DatabaseRecovery<'a> {
     pub id: NodeId,
-    pub log: &'a log::Log,
+    pub log: &'a raft_log::Log,
     pub databases: &'a Databases,
     pub health: &'a ReplicaHealth,
 }
 
 impl<'a> DatabaseRecovery<'a> {
-    pub(crate) fn new(id: NodeId, log: &'a log::Log, databases: &'a Databases, health: &'a ReplicaHealth) -> Self {
+    pub(crate) fn new(id: NodeId, log: &'a raft_log::Log, databases: &'a Databases, health: &'a ReplicaHealth) -> Self {
         Self {
             id,
             log,

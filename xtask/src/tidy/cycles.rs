@@ -74,7 +74,7 @@ fn module_path(file: &str) -> ModulePath<'_> {
     let names = file.trim_end_matches(".rs").split('/');
     match file {
         "lib.rs" | "main.rs" => Vec::new(),
-        _ => names.filter(|name| *name != "mod").collect(),
+        _ => names.collect(),
     }
 }
 

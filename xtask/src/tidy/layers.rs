@@ -5,13 +5,13 @@
 //! `fake-bucket` and the external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::Finding;
-use super::tree::{File, Tree};
+use super::tree::{File, TEST_TOOLS, Tree};
 
 /// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common` and
 /// `memory`.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("command", &[]),
-    ("sql", &[]),
+    ("protocol", &[]),
+    ("sql-syntax", &[]),
     ("auth", &[]),
     ("common", &[]),
     ("cli-docs", &[]),
@@ -19,23 +19,31 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("memory", &[]),
     ("mutation", &[]),
     ("statefile", &[]),
-    ("sqlite", &["command", "sql", "statefile", "mutation"]),
-    ("log", &["command", "mutation"]),
+    ("sqlite", &["protocol", "sql-syntax", "statefile", "mutation"]),
+    ("raft-log", &["protocol", "mutation"]),
     ("net", &[]),
     (
         "store",
-        &["log", "sqlite", "command", "sql", "net", "statefile", "mutation"],
+        &[
+            "raft-log",
+            "sqlite",
+            "protocol",
+            "sql-syntax",
+            "net",
+            "statefile",
+            "mutation",
+        ],
     ),
-    ("service", &["auth", "store", "sqlite", "command", "sql", "net"]),
-    ("cluster", &["service", "store", "command", "net", "statefile"]),
-    ("backup", &["service", "store", "command"]),
+    ("service", &["auth", "store", "sqlite", "protocol", "sql-syntax", "net"]),
+    ("cluster", &["service", "store", "protocol", "net", "statefile"]),
+    ("backup", &["service", "store", "protocol"]),
     ("discovery", &["cluster", "service", "net", "outbound"]),
-    ("http", &["service", "command", "sql", "net"]),
-    ("cdc", &["http", "service", "store", "outbound"]),
+    ("http-api", &["service", "protocol", "sql-syntax", "net"]),
+    ("cdc", &["http-api", "service", "store", "outbound"]),
     (
         "quorlited",
         &[
-            "http",
+            "http-api",
             "cdc",
             "backup",
             "cli-docs",
@@ -48,30 +56,33 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &[]),
-    ("run", &["client"]),
-    ("quorlite", &["cli-docs", "client", "command", "sql", "run"]),
+    ("supervisor", &["client"]),
+    (
+        "quorlite",
+        &["cli-docs", "client", "protocol", "sql-syntax", "supervisor"],
+    ),
     ("fake-bucket", &[]),
     ("launcher", &[]),
     ("bench", &["sqlite"]),
-    ("checkers", &["command"]),
-    ("chaos", &["command", "checkers", "launcher"]),
+    ("checkers", &["protocol"]),
+    ("chaos", &["protocol", "checkers", "launcher"]),
     (
-        "sim",
+        "simulator",
         &[
-            "command", "checkers", "sqlite", "log", "store", "net", "service", "cluster", "http", "mutation",
+            "protocol", "checkers", "sqlite", "raft-log", "store", "net", "service", "cluster", "http-api", "mutation",
         ],
     ),
     (
         "fuzz-targets",
         &[
             "auth",
-            "command",
+            "protocol",
             "sqlite",
             "store",
             "net",
             "service",
             "cluster",
-            "http",
+            "http-api",
             "quorlited",
         ],
     ),
@@ -79,10 +90,10 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// External crates that only the listed workspace crates may depend on.
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("openraft", &["store", "sim"]),
-    ("rusqlite", &["sqlite", "bench", "sim", "fuzz-targets"]),
-    ("anyhow", &["quorlited", "quorlite", "bench", "sim", "chaos"]),
-    ("hyper", &["http", "client", "quorlite", "bench"]),
+    ("openraft", &["store", "simulator"]),
+    ("rusqlite", &["sqlite", "bench", "simulator", "fuzz-targets"]),
+    ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
+    ("hyper", &["http-api", "client", "quorlite", "bench"]),
 ];
 
 /// The top-level modules of `store`, from lowest to highest. A module may use only the modules listed before it.
@@ -140,7 +151,7 @@ struct Dependency<'a> {
     is_dev: bool,
 }
 
-/// Checks the dependencies of every crate in `crates` and `testing`, and of xtask itself.
+/// Checks the dependencies of every crate in `crates` and `tests/tools`, and of xtask itself.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let packages = list_packages(tree);
     let mut findings = Vec::new();
@@ -182,8 +193,8 @@ fn check_dependency(
     dependency: &Dependency<'_>,
 ) -> Option<String> {
     let name = dependency.name;
-    if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
-        let is_simulator_test = *target == "sim" && ["store", "quorlited"].contains(&dir);
+    if let Some((_, target)) = packages.iter().find(|(package, _)| *package == name) {
+        let is_simulator_test = *target == "simulator" && ["store", "quorlited"].contains(&dir);
         let is_allowed_for_tests =
             dependency.is_dev && (is_simulator_test || ["launcher", "fake-bucket"].contains(target));
         let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
@@ -200,13 +211,13 @@ fn check_dependency(
     })
 }
 
-/// Returns the manifest and directory name of each crate in `crates` and `testing`.
+/// Returns the manifest and directory name of each crate in `crates` and `tests/tools`.
 fn crate_manifests(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
     tree.files().iter().filter_map(|file| {
         let path = file
             .path
             .strip_prefix("crates/")
-            .or(file.path.strip_prefix("tests/tools/"))?;
+            .or(file.path.strip_prefix(TEST_TOOLS))?;
         let dir = path.strip_suffix("/Cargo.toml")?;
         (!dir.contains('/')).then_some((file, dir))
     })

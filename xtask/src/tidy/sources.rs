@@ -46,7 +46,6 @@ pub fn check_module_declarations(tree: &Tree) -> Vec<Finding> {
             continue;
         };
         let module = match name.strip_suffix(".rs") {
-            Some("mod") => dir.rsplit('/').next().unwrap_or(dir),
             Some(module) if !roots.contains(&name) => module,
             _ => continue,
         };
@@ -54,9 +53,9 @@ pub fn check_module_declarations(tree: &Tree) -> Vec<Finding> {
             continue;
         };
         let source = &file.path[..end + "/src".len()];
-        // A parent module is `foo.rs` next to the directory `foo`, `foo/mod.rs`, or the crate root.
+        // A parent module is `foo.rs` next to the directory `foo`, or the crate root.
         let is_parent = |other: &&File| {
-            let module_dir = other.path.trim_end_matches(".rs").trim_end_matches("/mod");
+            let module_dir = other.path.trim_end_matches(".rs");
             other.path != file.path
                 && (file.path.starts_with(&format!("{module_dir}/"))
                     || roots.iter().any(|root| other.path == format!("{source}/{root}")))

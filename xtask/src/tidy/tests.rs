@@ -49,10 +49,10 @@ fn blanking_removes_comments_and_literals_and_preserves_positions() {
 fn crate_may_depend_on_lower_layers() {
     let store = make_manifest(
         "store",
-        "[dependencies]\nlog = { workspace = true }\nopenraft = \"1\"\ncommand.workspace = true\n",
+        "[dependencies]\nraft-log = { workspace = true }\nopenraft = \"1\"\nprotocol.workspace = true\n",
     );
-    let log = make_manifest("log", "[dev-dependencies]\nanyhow = \"1\"\n");
-    let command = make_manifest("command", "[features]\nx = []\n");
+    let log = make_manifest("raft-log", "[dev-dependencies]\nanyhow = \"1\"\n");
+    let command = make_manifest("protocol", "[features]\nx = []\n");
     assert_no_findings(&[
         ("crates/store/Cargo.toml", &store),
         ("crates/raft-log/Cargo.toml", &log),
@@ -71,14 +71,17 @@ fn crate_may_not_depend_on_higher_layers() {
         "build-dependencies",
         "target.'cfg(unix)'.dependencies",
     ] {
-        let log = make_manifest("log", &format!("[{table}]\n# why\nstore = {{ workspace = true }}\n"));
+        let log = make_manifest(
+            "raft-log",
+            &format!("[{table}]\n# why\nstore = {{ workspace = true }}\n"),
+        );
         assert_finding(
             &[(path, &log), ("crates/store/Cargo.toml", &store)],
             "crates/raft-log/Cargo.toml:6:",
             "`store`",
         );
     }
-    let log = make_manifest("log", "[dependencies.store]\nworkspace = true\n");
+    let log = make_manifest("raft-log", "[dependencies.store]\nworkspace = true\n");
     assert_finding(
         &[(path, &log), ("crates/store/Cargo.toml", &store)],
         "crates/raft-log/Cargo.toml:5:",
@@ -101,13 +104,13 @@ fn simulator_is_allowed_only_as_a_dev_dependency() {
             ("tests/tools/simulator/Cargo.toml", &sim),
         ],
         "crates/store/",
-        "crate `sim`",
+        "crate `simulator`",
     );
 }
 
 #[test]
 fn restricted_dependencies_and_unlisted_crates_are_reported() {
-    let log = make_manifest("log", "[dependencies]\nopenraft = \"1\"\n");
+    let log = make_manifest("raft-log", "[dependencies]\nopenraft = \"1\"\n");
     assert_finding(
         &[("crates/raft-log/Cargo.toml", &log)],
         "crates/raft-log/Cargo.toml:5:",
@@ -127,7 +130,7 @@ fn restricted_dependencies_and_unlisted_crates_are_reported() {
 
 #[test]
 fn http_and_store_may_not_depend_on_each_other() {
-    let http = "[package]\nname = \"quorlite-http\"\n[dependencies]\nservice = { workspace = true }\n";
+    let http = "[package]\nname = \"http-api\"\n[dependencies]\nservice = { workspace = true }\n";
     let service = make_manifest("service", "");
     let store = make_manifest("store", "");
     let others = [
@@ -141,10 +144,12 @@ fn http_and_store_may_not_depend_on_each_other() {
         "crates/http-api/Cargo.toml:5:",
         "`store`",
     );
-    // A dependency is also recognized by its directory name.
-    let store = make_manifest("store", "[dependencies]\nhttp = { workspace = true }\n");
-    let both = [("crates/http-api/Cargo.toml", http), ("crates/store/Cargo.toml", &store)];
-    assert_finding(&both, "crates/store/Cargo.toml:5:", "`http`");
+    let store = make_manifest("store", "[dependencies]\nhttp-api = { workspace = true }\n");
+    let both = [
+        ("crates/http-api/Cargo.toml", http),
+        ("crates/store/Cargo.toml", &store),
+    ];
+    assert_finding(&both, "crates/store/Cargo.toml:5:", "`http-api`");
 }
 
 #[test]
@@ -199,7 +204,10 @@ fn vocabulary_check_skips_code_in_markdown() {
 #[test]
 fn only_main_files_have_a_line_limit() {
     let long = format!("//! Head.\n{}", "// A line.\n".repeat(2000));
-    assert_no_findings(&[("crates/raft-log/src/lib.rs", &long), ("tests/tools/simulator/src/main.rs", &long)]);
+    assert_no_findings(&[
+        ("crates/raft-log/src/lib.rs", &long),
+        ("tests/tools/simulator/src/main.rs", &long),
+    ]);
     let main = format!("//! Head.\n{}", "// A line.\n".repeat(80));
     assert_finding(
         &[("crates/quorlite/src/main.rs", &main)],
@@ -316,7 +324,11 @@ fn vague_names_are_reported() {
 #[test]
 fn glob_imports_are_reported() {
     let glob = "//! Head.\nuse std::io::*;\n";
-    assert_finding(&[("crates/raft-log/src/lib.rs", glob)], "crates/raft-log/src/lib.rs:2:", "glob");
+    assert_finding(
+        &[("crates/raft-log/src/lib.rs", glob)],
+        "crates/raft-log/src/lib.rs:2:",
+        "glob",
+    );
     assert_finding(
         &[("crates/raft-log/tests/whole.rs", glob)],
         "crates/raft-log/tests/whole.rs:2:",
@@ -389,7 +401,11 @@ fn section_citations_must_name_a_published_work() {
         "//! Counts rows (spec §5.2).\n",
         "//! Counts rows (design: determinism).\n",
     ] {
-        assert_finding(&[(path, text)], "crates/raft-log/src/lib.rs:1:", "state the fact directly");
+        assert_finding(
+            &[(path, text)],
+            "crates/raft-log/src/lib.rs:1:",
+            "state the fact directly",
+        );
     }
 }
 
@@ -397,7 +413,7 @@ fn section_citations_must_name_a_published_work() {
 fn the_modules_of_store_depend_in_one_direction() {
     let file = |text| {
         [
-            ("crates/store/src/apply/mod.rs", text),
+            ("crates/store/src/apply.rs", text),
             ("crates/store/src/lib.rs", "//! Head.\nmod apply;\n"),
         ]
     };
@@ -406,12 +422,12 @@ fn the_modules_of_store_depend_in_one_direction() {
     ));
     assert_finding(
         &file("//! Head.\nuse crate::node::Node;\n"),
-        "crates/store/src/apply/mod.rs:2:",
+        "crates/store/src/apply.rs:2:",
         "node",
     );
     assert_finding(
         &file("//! Head.\nuse crate::{node, apply};\n"),
-        "crates/store/src/apply/mod.rs:2:",
+        "crates/store/src/apply.rs:2:",
         "on its own line",
     );
 }
@@ -514,7 +530,7 @@ fn import_cycle_is_found_at_every_level() {
         ("a/y.rs", ""),
         ("b/x.rs", "use crate::a::y::Y;"),
         ("b/y.rs", ""),
-        ("a/mod.rs", ""),
+        ("a.rs", ""),
         ("b.rs", ""),
     ];
     let within_a_directory = [
@@ -522,7 +538,7 @@ fn import_cycle_is_found_at_every_level() {
         ("a/x.rs", "use super::y::Y;"),
         ("a/y.rs", "use crate::a::x::X;"),
     ];
-    let with_the_parent = [("a/mod.rs", "fn f() { x::g() }"), ("a/x.rs", "use super::f;")];
+    let with_the_parent = [("a.rs", "fn f() { x::g() }"), ("a/x.rs", "use super::f;")];
     let with_the_root = [("lib.rs", "pub use a::A;"), ("a.rs", "use crate::Options;")];
     for files in [
         &between_directories[..],

@@ -11,6 +11,9 @@ use std::process::Command;
 /// differs from upstream.
 pub const THIRD_PARTY: &str = "third_party/";
 
+/// Path prefix of the test tools, such as the simulator. Their own code follows the rules for production code.
+pub const TEST_TOOLS: &str = "tests/tools/";
+
 /// A text file and its path relative to the repository root.
 pub struct File {
     pub path: String,
@@ -44,7 +47,8 @@ impl File {
 
     /// Returns whether the file contains only tests and test support code.
     pub fn is_test(&self) -> bool {
-        let is_in_tests_dir = self.path.split('/').rev().skip(1).any(|dir| dir == "tests");
+        let path = self.path.strip_prefix(TEST_TOOLS).unwrap_or(&self.path);
+        let is_in_tests_dir = path.split('/').rev().skip(1).any(|dir| dir == "tests");
         is_in_tests_dir || self.path.ends_with("/tests.rs") || self.path.ends_with("_tests.rs")
     }
 }

@@ -3,11 +3,11 @@
 use std::io::Write;
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
 use fake_bucket::{Object, TestBucket};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
+use protocol::request::{RequestKind, Statement};
 use service::operation::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{ResponseBody, Service};

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::entry::ExtensionId;
 use net::BoxFuture;
+use protocol::entry::ExtensionId;
 use service::route::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use store::Node;

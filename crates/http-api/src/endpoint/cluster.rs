@@ -6,13 +6,13 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use command::entry::SettingsChange;
-use command::request::{Statement, WriteReply};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use common::duration;
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
+use protocol::entry::SettingsChange;
+use protocol::request::{Statement, WriteReply};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use service::node::ClusterMember;

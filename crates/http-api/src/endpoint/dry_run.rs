@@ -3,8 +3,8 @@
 //! The router sends every request with this parameter here, so an endpoint that does not support dry runs cannot
 //! ignore the parameter and make a real change.
 
-use command::request::RequestKind;
 use hyper::StatusCode;
+use protocol::request::RequestKind;
 use service::session::SessionState;
 
 use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};

@@ -8,17 +8,17 @@ use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::error::SqlError;
-use command::request::{KeyOrigin, RequestKind, Statement, WriteReply};
-use command::rows::{ResultEnd, RowSink};
 use hyper::{Method, StatusCode};
 use memory::Share;
+use protocol::error::SqlError;
+use protocol::request::{KeyOrigin, RequestKind, Statement, WriteReply};
+use protocol::rows::{ResultEnd, RowSink};
 use service::counters::{add, increment};
 use service::queue::{QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{Session, SessionState, SqlResponse};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
-use sql::{Setting, StatementKind};
+use sql_syntax::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
@@ -240,7 +240,7 @@ pub fn make_write_response(
         // instead of rejecting the request.
         return self::make_write_response(
             style,
-            &reply.without_results(command::request::RESULTS_EXCEED_MEMORY),
+            &reply.without_results(protocol::request::RESULTS_EXCEED_MEMORY),
             began,
             Vec::new(),
         );
@@ -267,7 +267,7 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
 ///
 /// Returns one element per statement. The element is `None` if the statement sets the pragma to its default value.
 fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
-    let setting = |statement: &Statement| match sql::Pragma::parse(&statement.sql)?.kind() {
+    let setting = |statement: &Statement| match sql_syntax::Pragma::parse(&statement.sql)?.kind() {
         StatementKind::Set(setting, is_on) => Some((setting, is_on)),
         _ => None,
     };

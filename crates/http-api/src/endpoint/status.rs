@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use command::request::Statement;
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use common::duration;
 use memory::{ProcessMemory, Share};
+use protocol::request::Statement;
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{

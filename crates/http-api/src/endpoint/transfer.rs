@@ -11,9 +11,9 @@ use std::fmt::Display;
 use std::time::SystemTime;
 
 use bytes::Bytes;
-use command::entry::LoadFormat;
-use command::request::{IdempotencyKey, WriteReply};
 use hyper::StatusCode;
+use protocol::entry::LoadFormat;
+use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
 use service::operation::{BackupFormat, BackupRequest};
 use service::transfer::{ArchiveFilter, ArchivedEntrySummary, BackupSource};

@@ -13,10 +13,10 @@ use std::sync::Arc;
 
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use command::changes::{Change, ChangeGroup, ChangeKind};
-use command::request::Cell;
-use command::rows::CellRef;
 use memory::Exhausted;
+use protocol::changes::{Change, ChangeGroup, ChangeKind};
+use protocol::request::Cell;
+use protocol::rows::CellRef;
 use service::changes::ChangeSelection;
 
 use crate::json::writer::{self, JsonWriter, Pretty};

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use command::request::{Parameter, RowCondition, Statement, Value};
+use protocol::request::{Parameter, RowCondition, Statement, Value};
 
 #[cfg(test)]
 mod tests;

@@ -25,10 +25,10 @@ use std::time::{Duration, Instant};
 
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use command::error::{SqlError, code_name};
-use command::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
-use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use memory::{Exhausted, OutputBuffer, Share};
+use protocol::error::{SqlError, code_name};
+use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
+use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::read::CHUNK_BYTES;
 use service::{EncodeError, ResultEncoder};
 

@@ -8,9 +8,9 @@
 //! ```
 
 use base64::Engine;
-use command::request::Value;
 use hyper::StatusCode;
 use memory::OutputBuffer;
+use protocol::request::Value;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;

@@ -10,7 +10,7 @@
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use command::request::Value;
+use protocol::request::Value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use service::read::run_cpu_bound;

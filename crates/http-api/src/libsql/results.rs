@@ -13,14 +13,14 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
-use command::request::{OutcomeKind, REPLY_NOT_KEPT, RequestFailure, StatementResult, WriteReply};
-use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
+use protocol::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
+use protocol::request::{OutcomeKind, REPLY_NOT_KEPT, RequestFailure, StatementResult, WriteReply};
+use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, ResponseBody, TruncatedBody, WriteOutcome};
-use sql::StatementKind;
+use sql_syntax::StatementKind;
 use tokio::sync::mpsc;
 
 use crate::json::writer::{push_base64, push_string};

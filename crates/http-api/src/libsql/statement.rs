@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use command::request::{Parameter, Statement};
-use sql::{Pragma, StatementKind};
+use protocol::request::{Parameter, Statement};
+use sql_syntax::{Pragma, StatementKind};
 
 use crate::libsql::message::Arguments;
 use crate::libsql::results::HranaError;
@@ -50,7 +50,7 @@ impl ClassifiedStatement {
             }
             Some(_) | None => Statement::new(text),
         };
-        let kind = sql::classify(&statement.sql);
+        let kind = sql_syntax::classify(&statement.sql);
         Self { statement, kind }
     }
 
@@ -60,7 +60,7 @@ impl ClassifiedStatement {
     ///
     /// Fails unless `text` is exactly one statement and each of its parameters has a value.
     pub fn with_arguments(text: &str, arguments: Arguments) -> Result<Self, HranaError> {
-        let mut statements = sql::split_statements(text);
+        let mut statements = sql_syntax::split_statements(text);
         let Some(only) = statements.next() else {
             return Err(HranaError::new("SQL_NO_STATEMENT", "SQL text contains no statement"));
         };
@@ -73,7 +73,7 @@ impl ClassifiedStatement {
         }
         let mut classified = Self::new(only);
         // If a parameter number is out of range, SQLite rejects the statement before it binds any values.
-        if let Some(names) = sql::parameter_names(only) {
+        if let Some(names) = sql_syntax::parameter_names(only) {
             classified.statement.parameters = match_arguments(&names, arguments)?;
         }
         Ok(classified)

@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use command::request::{ReadLevel, RequestKind, Statement};
-use command::rows::RowEncoder;
 use memory::{OutputBuffer, Reservation, Share};
+use protocol::request::{ReadLevel, RequestKind, Statement};
+use protocol::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
 use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
 use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
-use sql::{BeginMode, Control, Setting, StatementKind};
+use sql_syntax::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
 
 use crate::json::writer::push_string;
@@ -132,7 +132,8 @@ impl<'r> HranaStream<'r> {
     /// Returns whether `steps` are certain to leave the stream's state unchanged. If so, the baton for the next request
     /// can be computed before the steps run.
     pub fn is_unchanged_by(&self, steps: &[BatchStep]) -> bool {
-        let is_query = |step: &BatchStep| sql::classify(step.statement.text.inline_text()) == StatementKind::Query;
+        let is_query =
+            |step: &BatchStep| sql_syntax::classify(step.statement.text.inline_text()) == StatementKind::Query;
         self.session.state.is_unchanged_by_queries()
             && run_cpu_bound(batch_cost_bytes(steps), || steps.iter().all(is_query))
     }
@@ -209,16 +210,16 @@ impl<'r> HranaStream<'r> {
                 let text = into_text(text)?;
                 // A sequence stops at its first error, so each of its writes depends on the reads before it.
                 let find_last_write = || {
-                    let statements = sql::split_statements(&text).enumerate();
+                    let statements = sql_syntax::split_statements(&text).enumerate();
                     statements
-                        .filter(|(_, each)| is_write(&sql::classify(each)))
+                        .filter(|(_, each)| is_write(&sql_syntax::classify(each)))
                         .fold(0, |_, (index, _)| index)
                 };
                 let last_write = match self.session.keyed {
                     Some(_) => run_cpu_bound(text.len() as u64, find_last_write),
                     None => 0,
                 };
-                for (index, statement) in sql::split_statements(&text).enumerate() {
+                for (index, statement) in sql_syntax::split_statements(&text).enumerate() {
                     self.session.set_precondition(index < last_write);
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
@@ -402,7 +403,7 @@ impl<'r> HranaStream<'r> {
 
     /// Describes the first statement of `text`.
     async fn describe(&mut self, text: &str, out: &mut OutputBuffer) -> Result<(), HranaError> {
-        let first = ClassifiedStatement::new(sql::split_statements(text).next().unwrap_or_default());
+        let first = ClassifiedStatement::new(sql_syntax::split_statements(text).next().unwrap_or_default());
         let described = self.session.describe(&first.statement.sql).await;
         let description = described.map_err(HranaError::from_failed_prepare)?;
         out.extend_from_slice(b",\"result\":{\"params\":[");

@@ -1,8 +1,8 @@
 //! End-to-end tests that send libSQL requests over HTTP to a real node. Most of the requests were recorded from
 //! published client libraries.
 
-use command::request::WriteReply;
 use futures_util::{SinkExt, StreamExt};
+use protocol::request::WriteReply;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -739,7 +739,7 @@ async fn committed_batch_is_not_reported_as_rolled_back_if_a_result_is_too_large
 
 #[test]
 fn reply_without_an_outcome_reports_every_step_as_unknown() {
-    let kinds = ["BEGIN", "DELETE FROM t", "COMMIT"].map(sql::classify);
+    let kinds = ["BEGIN", "DELETE FROM t", "COMMIT"].map(sql_syntax::classify);
     let add = |code: &str| {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
         let outcome = add_reply(&WriteReply::failed("", code), &kinds, &mut results);
@@ -747,7 +747,7 @@ fn reply_without_an_outcome_reports_every_step_as_unknown() {
         (outcome, results.outcomes.into_iter().map(to_code).collect::<Vec<_>>())
     };
     for code in [
-        command::request::REPLY_NOT_KEPT,
+        protocol::request::REPLY_NOT_KEPT,
         service::OUTCOME_UNKNOWN,
         service::KEY_EXPIRED,
     ] {

@@ -1,8 +1,8 @@
 //! Reads the HTTP requests and builds the HTTP responses that all versions of the libSQL protocol share.
 
 use bytes::Bytes;
-use command::request::KeyOrigin;
 use hyper::StatusCode;
+use protocol::request::KeyOrigin;
 use service::session::KeyedRequest;
 use service::{Error, FailureKind, WriteOutcome};
 use xxhash_rust::xxh3::xxh3_64;

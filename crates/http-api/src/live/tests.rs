@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 
 use super::{
     MessageRateLimiter, ResultLineEncoder, ResultSet, make_diff_message, make_full_result_message, parse_results,

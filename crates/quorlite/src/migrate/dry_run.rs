@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::ensure;
 use serde::Serialize;
-use sql::{is_one_of, unquoted};
+use sql_syntax::{is_one_of, unquoted};
 
 use crate::client::{ApiClient, OutgoingRequest, StatusCode};
 use crate::migrate::files::Migration;
@@ -246,10 +246,13 @@ fn find_name_after_migration<'a>(
 /// executes the statement.
 fn record_new_names(statement: &str, tables: &mut BTreeSet<String>, renames: &mut Renames) {
     const IGNORED_TOKENS: [&str; 8] = ["VIRTUAL", "IF", "NOT", "EXISTS", "main", ".", "COLUMN", "TABLE"];
-    if !sql::tokenize(statement).take(3).any(|word| is_one_of(word, &["TABLE"])) {
+    if !sql_syntax::tokenize(statement)
+        .take(3)
+        .any(|word| is_one_of(word, &["TABLE"]))
+    {
         return;
     }
-    let words = sql::tokenize(statement)
+    let words = sql_syntax::tokenize(statement)
         .filter(|word| !is_one_of(word, &IGNORED_TOKENS))
         .take(6);
     let words: Vec<String> = words.map(|word| unquoted(word).to_ascii_lowercase()).collect();

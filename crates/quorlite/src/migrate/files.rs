@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
-use sql::{Control, Setting, StatementKind};
+use sql_syntax::{Control, Setting, StatementKind};
 
 use crate::results::to_hex;
 
@@ -123,17 +123,17 @@ impl Migration {
                 .any(|marker| comment.to_lowercase().starts_with(marker))
         };
         ensure!(
-            !sql::lex(text).any(|token| token.kind.is_blank() && is_down_marker(token.text)),
+            !sql_syntax::lex(text).any(|token| token.kind.is_blank() && is_down_marker(token.text)),
             "{path}: the file contains a down migration, which would be executed too; move it to a .down.sql file"
         );
         let (mut statements, mut line, mut counted) = (Vec::new(), 1, 0);
-        for statement in sql::split_statements(text) {
-            let statement = sql::tokenize(statement).rest();
+        for statement in sql_syntax::split_statements(text) {
+            let statement = sql_syntax::tokenize(statement).rest();
             let offset = statement.as_ptr().addr() - text.as_ptr().addr();
             line += text[std::mem::replace(&mut counted, offset)..offset]
                 .matches('\n')
                 .count();
-            match sql::classify(statement) {
+            match sql_syntax::classify(statement) {
                 StatementKind::Control(Control::Begin(_) | Control::Commit)
                 | StatementKind::Set(Setting::ForeignKeys, _) => {}
                 StatementKind::Control(_) => bail!("{path}:{line}: a migration cannot use ROLLBACK or savepoints"),

@@ -447,7 +447,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
     } else {
         argument.to_owned()
     };
-    let query = sql::split_statements(&query).last().unwrap_or_default();
+    let query = sql_syntax::split_statements(&query).last().unwrap_or_default();
     let steps = query_rows(
         &session.client,
         &format!("EXPLAIN QUERY PLAN {}", require_argument(query, "a query")?),

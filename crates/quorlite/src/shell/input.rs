@@ -16,7 +16,7 @@ use rustyline::hint::Hinter;
 use rustyline::history::{History as _, MemHistory, SearchDirection};
 use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
-use sql::{Token, TokenKind, lex};
+use sql_syntax::{Token, TokenKind, lex};
 
 use crate::client::ClientError;
 use crate::output::text::{CYAN, GRAY, colorize};
@@ -396,7 +396,7 @@ impl PendingInput {
             return Err(INCOMPLETE_STATEMENT_MESSAGE);
         }
         self.text.push_str(line);
-        if sql::is_complete(&self.text) {
+        if sql_syntax::is_complete(&self.text) {
             return Ok(Some(std::mem::take(&mut self.text)));
         }
         self.text.push('\n');

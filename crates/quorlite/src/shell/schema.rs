@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use sql::{TokenKind, lex};
+use sql_syntax::{TokenKind, lex};
 
 use crate::client::{ApiClient, RequestTimeout};
 use crate::shell::query::query_rows;

@@ -95,7 +95,7 @@ fn run_statements(
         // Check for the end of the statement only if this line may complete it. Calling `is_complete` after every
         // line of a long INSERT would take quadratic time.
         let may_end = line.contains(';') || line.contains("*/");
-        if may_end && sql::is_complete(&statement) {
+        if may_end && sql_syntax::is_complete(&statement) {
             run_sql_and_report_error(session, &std::mem::take(&mut statement))?;
         } else {
             statement.push('\n');
@@ -161,7 +161,7 @@ impl LineReader {
     /// Looks ahead in the input, and returns whether the statement in `line` appears to continue on the following
     /// lines. Comments and blank lines are skipped.
     fn continues_on_next_line(&mut self, line: &str) -> Result<bool, ClientError> {
-        if sql::is_complete(line) {
+        if sql_syntax::is_complete(line) {
             return Ok(false);
         }
         let mut following: String = self.lookahead.iter().flat_map(|line| [line, "\n"]).collect();

@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use sql::{BeginMode, Control, StatementKind};
+use sql_syntax::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::session::{InputSource, Session};
@@ -55,12 +55,14 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         return Ok(());
     }
     text.clone_into(&mut session.last_sql);
-    let statements: Vec<&str> = sql::split_statements(text).map(syntax::to_sqlite_syntax).collect();
+    let statements: Vec<&str> = sql_syntax::split_statements(text)
+        .map(syntax::to_sqlite_syntax)
+        .collect();
     let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
         return run_in_one_request(session, text, &statements);
     }
-    let syntax = match sql::is_complete(text) {
+    let syntax = match sql_syntax::is_complete(text) {
         true => ScriptSyntax::Semicolons,
         false => ScriptSyntax::Lines,
     };
@@ -91,7 +93,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
 fn can_send_in_one_request(statements: &[&str]) -> bool {
     let mut is_open = false;
     for statement in statements {
-        match sql::classify(statement) {
+        match sql_syntax::classify(statement) {
             StatementKind::Control(Control::Begin(BeginMode::Deferred | BeginMode::Immediate)) => is_open = true,
             StatementKind::Control(Control::Commit | Control::Rollback) => is_open = false,
             StatementKind::Control(_) => return false,
@@ -129,7 +131,7 @@ fn run_in_one_request(session: &mut Session, text: &str, statements: &[&str]) ->
 
 /// Runs, buffers or rejects one statement.
 fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
-    let control = match sql::classify(statement) {
+    let control = match sql_syntax::classify(statement) {
         StatementKind::Control(control) => Some(session.transaction.track_savepoints(control)),
         _ => None,
     };

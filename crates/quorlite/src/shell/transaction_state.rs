@@ -4,7 +4,7 @@
 use std::fmt;
 use std::rc::Rc;
 
-use sql::{Control, Pragma, StatementKind};
+use sql_syntax::{Control, Pragma, StatementKind};
 
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders};
 
@@ -215,7 +215,7 @@ impl BufferedTransaction {
     /// tables. However, it returns no rows, and does not reject leftover TEMP tables.
     pub fn needs_load_endpoint(&self) -> bool {
         let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let has = |kind: StatementKind| self.statements.iter().any(|text| sql::classify(text) == kind);
+        let has = |kind: StatementKind| self.statements.iter().any(|text| sql_syntax::classify(text) == kind);
         let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
         (is_large && !has(StatementKind::Query) || self.statements.iter().any(writes_schema))
             && !has(StatementKind::CreateTemp)

@@ -8,9 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use command::Position;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
+use protocol::Position;
 
 use super::{Completions, TestLog, at, make_record, seeded_random};
 use crate::FlushStep;

@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use command::Position;
 use proptest::prelude::*;
+use protocol::Position;
 
 use super::{TestLog, at, expect_ok, ignore_result, make_record};
 use crate::LogMetadata;

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use auth::CallerIdentity;
-use command::request::Statement;
+use protocol::request::Statement;
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::Node;
 use tempfile::TempDir;

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use command::request::Statement;
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::Statement;
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::{QueryCancelToken, QueryOptions};
 use store::Node;
 use tracing::field::display;

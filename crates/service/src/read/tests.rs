@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use command::request::Statement;
-use command::rows::{RowEncoder, replay};
 use futures_util::{StreamExt, stream};
+use protocol::request::Statement;
+use protocol::rows::{RowEncoder, replay};
 
 use super::{AdmissionError, Reads, ResponseBody, TruncatedBody, render};
 use crate::error::{Error, FailureKind};

@@ -21,9 +21,9 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::Stream;
 use memory::Share;
+use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
 use sqlite::{QueryCancelToken, QueryOptions, TemporaryFile, disk};
 use store::Node;

@@ -29,10 +29,10 @@
 use std::mem;
 
 use auth::Permission;
-use command::entry::AbortTransaction;
-use command::error::SQLITE_ERROR;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, StatementResult, WriteReply};
-use command::rows::RowEncoder;
+use protocol::entry::AbortTransaction;
+use protocol::error::SQLITE_ERROR;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, StatementResult, WriteReply};
+use protocol::rows::RowEncoder;
 use store::error::WriteOutcome;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -182,7 +182,7 @@ impl KeyedRequest {
             && !sql
                 .statements
                 .iter()
-                .any(|each| sql::contains_word(&each.sql, "DBSTAT"));
+                .any(|each| sql_syntax::contains_word(&each.sql, "DBSTAT"));
         if is_logged_read {
             let logged = SqlRequest {
                 must_log: true,

@@ -7,9 +7,9 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use command::request::SessionContext;
 use prost::Message as _;
-use sql::{Control, Setting};
+use protocol::request::SessionContext;
+use sql_syntax::{Control, Setting};
 
 use crate::transaction::TransactionToken;
 use crate::{Error, FailureKind};

@@ -1,7 +1,7 @@
 //! Tests which PRAGMAs are blocked, and how the outcome of a write is resolved.
 
-use command::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use futures_util::future::try_join_all;
+use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 
 use super::is_blocked_pragma;
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
+use protocol::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 
 use super::{BeginTransaction, TransactionMode, TransactionToken};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};

@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::request::{Parameter, RequestKind, Statement, Value, WriteRequest};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::{Parameter, RequestKind, Statement, Value, WriteRequest};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 use rusqlite::limits::Limit;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::Position;
-use command::rows::CellRef;
+use protocol::Position;
+use protocol::rows::CellRef;
 use rusqlite::Connection;
 
 use super::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, content_hash};

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use command::rows::CellRef;
 use parking_lot::Mutex;
+use protocol::rows::CellRef;
 
 use crate::disk::{self, LocalFailure};
 use crate::ffi::statement::{CachedConnection, ControlStatement};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::{ptr, slice};
 
-use command::changes::{ChangeKind, ChangeRef};
-use command::rows::CellRef;
+use protocol::changes::{ChangeKind, ChangeRef};
+use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 
 use crate::callback_state::CallbackState;

@@ -20,8 +20,8 @@ use std::ptr::{self, NonNull};
 use std::slice;
 use std::sync::Arc;
 
-use command::rows::{CellRef, Columns};
 use memory::{Reservation, Share};
+use protocol::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
 use crate::accounting::{self, MemoryScope};
@@ -30,7 +30,7 @@ use crate::error;
 use crate::ffi::connection;
 use crate::lru_cache::LruCache;
 
-pub use command::error::SqlError;
+pub use protocol::error::SqlError;
 
 /// Tag that marks a prepared statement as internal, so that a user statement with the same SQL does not reuse it from
 /// the statement cache.

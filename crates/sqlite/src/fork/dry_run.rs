@@ -5,7 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
-use command::request::{WriteReply, WriteRequest};
+use protocol::request::{WriteReply, WriteRequest};
 
 use crate::accounting::MemoryScope;
 use crate::disk;

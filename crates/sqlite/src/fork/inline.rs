@@ -9,8 +9,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::error::SqlError;
-use command::request::{RequestKind, Statement};
+use protocol::error::SqlError;
+use protocol::request::{RequestKind, Statement};
 use rusqlite::ffi;
 
 use crate::error::Error;

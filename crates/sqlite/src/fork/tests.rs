@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use command::Position;
-use command::entry::{TransactionCommit, TransactionStatement};
-use command::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
+use protocol::Position;
+use protocol::entry::{TransactionCommit, TransactionStatement};
+use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
 use super::{Fork, ForkError, ForkOptions, ForkPool};

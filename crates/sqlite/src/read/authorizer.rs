@@ -12,8 +12,8 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use command::request::StatementDescription;
 use parking_lot::Mutex;
+use protocol::request::StatementDescription;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
@@ -151,7 +151,7 @@ pub(crate) struct AuthorizedStatement<'s, 'q> {
     pub(crate) is_pragma: bool,
     /// Whether the statement runs `integrity_check` or `quick_check`.
     pub(crate) checks_integrity: bool,
-    /// Whether the statement reads or changes a [`sql::Setting`], or its result depends on one.
+    /// Whether the statement reads or changes a [`sql_syntax::Setting`], or its result depends on one.
     pub(crate) uses_settings: bool,
 }
 
@@ -440,10 +440,10 @@ impl AuthorizerState {
             return Authorization::Allow;
         }
         if let Some(name) = pragma_name(action) {
-            self.checks_integrity |= sql::is_one_of(name, &["integrity_check", "quick_check"]);
+            self.checks_integrity |= sql_syntax::is_one_of(name, &["integrity_check", "quick_check"]);
             // An integrity check counts as using settings, because its result depends on `PRAGMA
             // ignore_check_constraints`.
-            self.uses_settings |= self.checks_integrity || sql::Setting::from_name(name).is_some();
+            self.uses_settings |= self.checks_integrity || sql_syntax::Setting::from_name(name).is_some();
         }
         match action {
             AuthAction::Select => self.has_select = true,
@@ -454,7 +454,7 @@ impl AuthorizerState {
                 self.has_pragma = true;
                 self.foreign_keys = pragma_value
                     .filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys"))
-                    .map(sql::parse_bool);
+                    .map(sql_syntax::parse_bool);
                 return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {

@@ -21,8 +21,8 @@
 
 use std::time::Duration;
 
-use command::request;
-use command::rows::RowSink;
+use protocol::request;
+use protocol::rows::RowSink;
 use rusqlite::Connection;
 
 use crate::accounting::MemoryScope;

@@ -19,9 +19,9 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::request;
-use command::rows::RowSink;
 use parking_lot::{Condvar, Mutex, RwLock};
+use protocol::request;
+use protocol::rows::RowSink;
 
 use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;

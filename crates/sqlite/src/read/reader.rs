@@ -26,14 +26,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::fault;
-use command::request::{self, SessionContext, SessionCounters, StatementDescription};
-use command::rows::{Columns, ResultEnd, RowSink};
 use parking_lot::Mutex;
+use protocol::fault;
+use protocol::request::{self, SessionContext, SessionCounters, StatementDescription};
+use protocol::rows::{Columns, ResultEnd, RowSink};
 use rusqlite::config::DbConfig;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, ffi};
-use sql::Setting;
+use sql_syntax::Setting;
 
 use crate::accounting::{self, MemoryScope};
 use crate::clock::MonotonicClock;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::Connection;
 
 use crate::clock::MonotonicClock;

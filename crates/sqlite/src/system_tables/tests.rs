@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use command::Position;
+use protocol::Position;
 
 use super::ReplicaState;
 use crate::open::DatabaseOptions;

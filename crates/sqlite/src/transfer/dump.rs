@@ -23,7 +23,7 @@
 
 use std::ops::ControlFlow;
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 
 use crate::clock::MonotonicClock;
 use crate::error::Error;
@@ -314,7 +314,8 @@ struct Table {
 impl Table {
     /// Returns whether the table may use AUTOINCREMENT, in which case creating it also creates `sqlite_sequence`.
     fn may_use_autoincrement(&self) -> bool {
-        self.kind == TableKind::Ordinary && sql::contains_word(&String::from_utf8_lossy(&self.sql), "autoincrement")
+        self.kind == TableKind::Ordinary
+            && sql_syntax::contains_word(&String::from_utf8_lossy(&self.sql), "autoincrement")
     }
 }
 

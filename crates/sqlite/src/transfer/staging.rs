@@ -8,8 +8,8 @@ use std::io;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
-use command::rows::CellRef;
 use parking_lot::Mutex;
+use protocol::rows::CellRef;
 use rusqlite::Connection;
 use rustix::fs::{Advice, fadvise};
 

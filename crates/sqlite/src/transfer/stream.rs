@@ -27,7 +27,7 @@ use std::io::{Read, Seek, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use command::Position;
+use protocol::Position;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::clock::MonotonicClock;

@@ -23,7 +23,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 

@@ -1,9 +1,9 @@
 //! Tests parameter binding against real SQLite.
 
 use bytes::Bytes;
-use command::request::{Cell, Parameter, Value};
-use command::rows::CellRef;
 use proptest::prelude::*;
+use protocol::request::{Cell, Parameter, Value};
+use protocol::rows::CellRef;
 use rusqlite::Connection;
 
 use super::{Bindings, ReportedCount};

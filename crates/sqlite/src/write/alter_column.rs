@@ -27,9 +27,9 @@
 
 use std::ops::Range;
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
-use sql::unquoted;
+use sql_syntax::unquoted;
 
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
@@ -87,7 +87,7 @@ impl<'q> AlterColumn<'q> {
     /// Parses the first statement of `text`, and also returns the remaining SQL. Returns `None` unless the statement is
     /// ALTER COLUMN.
     pub(crate) fn parse(text: &'q str) -> Option<(Self, &'q str)> {
-        let mut words = sql::tokenize(text);
+        let mut words = sql_syntax::tokenize(text);
         if !(words.accept_keyword("ALTER") && words.accept_keyword("TABLE")) {
             return None;
         }
@@ -196,7 +196,7 @@ impl<'q> AlterColumn<'q> {
     /// one with the table renamed to [`TRIAL_TABLE_NAME`] for a trial parse, and one with the real name.
     fn replace_definition(&self, text: &str) -> Result<(String, String), String> {
         let old = self.definition_range(text)?;
-        let mut words = sql::tokenize(self.definition);
+        let mut words = sql_syntax::tokenize(self.definition);
         if !words
             .next()
             .is_some_and(|name| unquoted(name).eq_ignore_ascii_case(self.column))
@@ -229,7 +229,7 @@ impl<'q> AlterColumn<'q> {
         };
         let columns = split_list(text, open + 1).ok_or_else(parse_error)?;
         let is_column = |item: &&Range<usize>| {
-            let first = sql::tokenize(&text[(*item).clone()]).next().unwrap_or_default();
+            let first = sql_syntax::tokenize(&text[(*item).clone()]).next().unwrap_or_default();
             let is_constraint = TABLE_CONSTRAINT_KEYWORDS
                 .iter()
                 .any(|word| first.eq_ignore_ascii_case(word));
@@ -347,7 +347,7 @@ impl<'e, 'c> Table<'e, 'c> {
     }
 
     fn is_without_rowid(&self) -> bool {
-        let mut words = sql::tokenize(&self.original_sql);
+        let mut words = sql_syntax::tokenize(&self.original_sql);
         while let Some(word) = words.next() {
             if word.eq_ignore_ascii_case("WITHOUT") && words.accept("ROWID") {
                 return true;
@@ -449,7 +449,7 @@ impl Affinity {
 /// Returns the tokens of a column definition that are outside parentheses, skipping the column name.
 fn top_level_words(definition: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0_usize;
-    sql::tokenize(definition).skip(1).filter(move |word| {
+    sql_syntax::tokenize(definition).skip(1).filter(move |word| {
         match *word {
             "(" => depth += 1,
             ")" => depth = depth.saturating_sub(1),
@@ -467,7 +467,7 @@ fn parse_collation(definition: &str) -> String {
 
 /// Returns the byte range of the table name in its stored SQL, which always begins with `CREATE TABLE`.
 fn table_name_range(text: &str) -> Option<Range<usize>> {
-    let mut words = sql::tokenize(text);
+    let mut words = sql_syntax::tokenize(text);
     if !(words.accept("CREATE") && words.accept("TABLE")) {
         return None;
     }
@@ -495,7 +495,7 @@ struct ListItems {
 /// Splits `text`, starting at `start`, on commas outside parentheses. Returns `None` if an item is empty or a
 /// parenthesis is unclosed.
 fn split_list(text: &str, start: usize) -> Option<ListItems> {
-    let mut words = sql::tokenize(&text[start..]);
+    let mut words = sql_syntax::tokenize(&text[start..]);
     let mut items = Vec::new();
     let mut item: Option<Range<usize>> = None;
     let mut depth = 0_usize;

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
-use sql::Setting;
+use sql_syntax::Setting;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::identifier;
@@ -81,7 +81,7 @@ pub(super) fn authorize_opened_tables(
             .trim_matches(['"', '`', '[', ']'])
             .eq_ignore_ascii_case("rootpage")
     };
-    let names_root_pages = context.has_flags(StatementFlags::NODE_LOCAL) && sql::tokenize(sql).any(is_root_page);
+    let names_root_pages = context.has_flags(StatementFlags::NODE_LOCAL) && sql_syntax::tokenize(sql).any(is_root_page);
     // DROP TABLE can run a user's triggers through foreign key actions.
     if opened.trigger_reads_root_pages || (opened.reads_root_pages || names_root_pages) && !needs_root_pages(context) {
         return Err(ROOT_PAGE_MESSAGE);
@@ -554,7 +554,7 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => PragmaDecision::Set(setting, sql::parse_bool(value)),
+            Some(setting) => PragmaDecision::Set(setting, sql_syntax::parse_bool(value)),
             None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
     }

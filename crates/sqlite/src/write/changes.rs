@@ -1,8 +1,8 @@
 //! Captures what SQLite's preupdate hook does not report: schema changes, column names, and the rows of a table that
 //! `CREATE TABLE … AS` creates. They are added to the buffer in [`crate::row_changes`].
 
-use command::changes::{ChangeKind, ChangeRef};
-use command::rows::CellRef;
+use protocol::changes::{ChangeKind, ChangeRef};
+use protocol::rows::CellRef;
 
 use crate::error::Error;
 use crate::row_changes::is_captured_table;
@@ -18,7 +18,7 @@ const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'ma
 
 /// Returns whether `sql` begins with `CREATE TABLE … AS`, which creates a table from a query.
 fn is_create_table_as(sql: &str) -> bool {
-    let mut words = sql::tokenize(sql);
+    let mut words = sql_syntax::tokenize(sql);
     words.accept("CREATE")
         && words.accept("TABLE")
         && words

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
 
-use command::request::SessionContext;
 use parking_lot::Mutex;
-use sql::Setting;
+use protocol::request::SessionContext;
+use sql_syntax::Setting;
 
 use crate::callback_state::CallbackState;
 use crate::identifier;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use sql::{Pragma, SplitState, Tokens};
+use sql_syntax::{Pragma, SplitState, Tokens};
 
 #[cfg(test)]
 mod tests;
@@ -120,7 +120,7 @@ impl<'r> DumpParser<'r> {
         self.line = 1 + self.newlines;
         self.newlines += count_newlines(bytes);
         let text = str::from_utf8(bytes).map_err(|_| DumpReadError::Encoding)?;
-        let before = text.len() - sql::tokenize(text).rest().len();
+        let before = text.len() - sql_syntax::tokenize(text).rest().len();
         self.line += count_newlines(&bytes[..before]);
         if text.contains('\0') {
             return Err(DumpReadError::Nul);
@@ -158,7 +158,8 @@ impl<'r> DumpParser<'r> {
         loop {
             let rest = &self.buffer[self.scanned..];
             // A token at the end of the buffer may continue in input that has not been read yet.
-            let (kind, length) = sql::scan_token(rest).filter(|(_, length)| *length < rest.len() || self.at_eof)?;
+            let (kind, length) =
+                sql_syntax::scan_token(rest).filter(|(_, length)| *length < rest.len() || self.at_eof)?;
             self.scanned += length;
             if kind.is_blank() {
                 continue;
@@ -202,7 +203,7 @@ pub(crate) enum DumpDirective<'q> {
 impl<'q> DumpDirective<'q> {
     /// Parses the single statement `sql`. Returns `None` if it needs no special handling.
     pub(crate) fn parse(sql: &'q str) -> Option<Self> {
-        let mut words = sql::tokenize(sql.trim_end_matches(|end: char| end.is_whitespace() || end == ';'));
+        let mut words = sql_syntax::tokenize(sql.trim_end_matches(|end: char| end.is_whitespace() || end == ';'));
         match words.next()?.to_ascii_lowercase().as_str() {
             // VACUUM INTO writes to another file, so it cannot be ignored like a plain VACUUM.
             "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
@@ -215,7 +216,7 @@ impl<'q> DumpDirective<'q> {
     fn parse_pragma(pragma: &Pragma<'_>) -> Option<Self> {
         match pragma.name.as_str() {
             name if STORAGE_PRAGMAS.contains(&name) => Some(Self::StorageOnly),
-            "writable_schema" => Some(Self::WritableSchema(sql::parse_bool(pragma.value?))),
+            "writable_schema" => Some(Self::WritableSchema(sql_syntax::parse_bool(pragma.value?))),
             _ => None,
         }
     }

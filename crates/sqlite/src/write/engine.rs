@@ -11,10 +11,10 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
-use sql::Setting;
+use sql_syntax::Setting;
 
 use crate::accounting;
 use crate::complexity;
@@ -333,7 +333,7 @@ impl<'a> Engine<'a> {
                 cached_connection.for_each_row(query, &[], |row| {
                     if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
                         let definition = String::from_utf8_lossy(definition);
-                        let has = |word| sql::contains_word(&definition, word);
+                        let has = |word| sql_syntax::contains_word(&definition, word);
                         uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
                     }
                 })

@@ -27,9 +27,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use command::error::SQLITE_MISUSE;
-use command::fault;
-use command::request::{
+use protocol::error::SQLITE_MISUSE;
+use protocol::fault;
+use protocol::request::{
     OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
     WriteReply, WriteRequest,
 };

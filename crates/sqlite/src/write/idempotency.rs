@@ -1,7 +1,7 @@
 //! Reads and writes the system tables that make retries safe. They store the clients' idempotency keys, the replies for
 //! those keys, and the sliding windows that record which forwarded writes have been applied ([`StoredWindow`]).
 
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::error::Error;

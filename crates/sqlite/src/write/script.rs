@@ -14,10 +14,10 @@
 
 use std::io::Read;
 
-use command::request::{
+use protocol::request::{
     OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
-use command::rows::CellRef;
+use protocol::rows::CellRef;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::error::Error;
@@ -194,7 +194,7 @@ impl<'a> ScriptRun<'a> {
             application_tables: self.allows_application_tables,
             ..WriteRequest::default()
         };
-        if sql::begins_with(sql, &["ROLLBACK"]) {
+        if sql_syntax::begins_with(sql, &["ROLLBACK"]) {
             self.pending_virtual_tables.clear();
         }
         let mut executor = EntryExecutor::new(

@@ -10,8 +10,8 @@
 
 use std::cell::OnceCell;
 
-use command::request::Statement as Text;
-use sql::Setting;
+use protocol::request::Statement as Text;
+use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};

@@ -26,15 +26,15 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use command::entry::TransactionCommit;
-use command::fault;
-use command::request::{
+use prost::Message;
+use protocol::entry::TransactionCommit;
+use protocol::fault;
+use protocol::request::{
     RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
 };
-use prost::Message;
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
-use sql::Setting;
+use sql_syntax::Setting;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
@@ -67,7 +67,7 @@ const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed d
 pub struct ForkStatementResult {
     /// The result that the client receives.
     pub result: StatementResult,
-    /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
+    /// Hash of the result, for [`protocol::entry::TransactionStatement`]. At commit, each replica replays the statement
     /// and compares its own result with this hash.
     pub digest: [u8; 16],
     /// Whether the replay at commit can omit this statement if the database has not changed since the fork was opened.
@@ -210,7 +210,7 @@ pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlErr
 impl StatementScope for ExecutionSummary {
     /// Ignores a trailing comment, because its empty result would otherwise replace the last statement's result.
     fn has_statement(tail: &str) -> bool {
-        sql::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
+        sql_syntax::tokenize(tail).any(|word| ![";", "\0"].contains(&word))
     }
 
     fn begin_statement(

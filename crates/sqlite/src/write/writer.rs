@@ -23,11 +23,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
-use command::rows::CellRef;
-use command::{Position, entry, fault};
+use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
+use protocol::rows::CellRef;
+use protocol::{Position, entry, fault};
 use rusqlite::Connection;
-use sql::Setting;
+use sql_syntax::Setting;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::disk;
@@ -208,7 +208,7 @@ impl DatabaseWriter {
     }
 
     /// Drains the row changes captured since the last call, which belong to the entry at `index`, and passes them to
-    /// `on_group` as encoded [`command::changes::ChangeGroup`]s.
+    /// `on_group` as encoded [`protocol::changes::ChangeGroup`]s.
     ///
     /// # Errors
     ///
@@ -360,7 +360,7 @@ impl DatabaseWriter {
     pub fn runs_outside_transaction(request: &WriteRequest) -> bool {
         let mut statements = request.statements.iter().filter(|text| !text.sql.is_empty());
         match (statements.next(), statements.next()) {
-            (Some(text), None) => sql::begins_with(&text.sql, &["VACUUM"]),
+            (Some(text), None) => sql_syntax::begins_with(&text.sql, &["VACUUM"]),
             (_, _) => false,
         }
     }
@@ -676,7 +676,7 @@ impl DatabaseWriter {
 fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
     // Reject VACUUM INTO without running it. SQLite evaluates the file name expression before it calls the authorizer,
     // and that expression could run forever.
-    if sql::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
+    if sql_syntax::tokenize(sql).any(|word| word.eq_ignore_ascii_case("INTO")) {
         return Err(SqlError::with_code(
             rusqlite::ffi::SQLITE_AUTH,
             ATTACH_UNSUPPORTED_MESSAGE,

@@ -37,10 +37,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use command::changes::ChangeGroup;
-use command::entry::ClusterSettings;
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::changes::ChangeGroup;
+use protocol::entry::ClusterSettings;
 use sqlite::{DatabaseWriter, EncodedGroup, SqlError};
 use tokio::sync::watch;
 use tracing::{info, warn};

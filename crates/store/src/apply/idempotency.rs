@@ -38,9 +38,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use command::fault;
-use command::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, REPLY_NOT_KEPT, WriteReply};
 use prost::Message;
+use protocol::fault;
+use protocol::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, REPLY_NOT_KEPT, WriteReply};
 use sqlite::{DatabaseWriter, Error};
 use sqlite::{StoredKey, StoredReply, StoredWindow};
 

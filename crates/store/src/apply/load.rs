@@ -23,9 +23,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
-use command::fault;
-use command::request::WriteReply;
+use protocol::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::fault;
+use protocol::request::WriteReply;
 use sqlite::transfer::load;
 use sqlite::transfer::staging::{self, LoadFiles, StoredLoad};
 use sqlite::{Error, Generation, PendingGeneration, ScriptOutcome, clock};

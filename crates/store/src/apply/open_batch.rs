@@ -13,10 +13,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use command::entry::{Command, CommandAction, LoadFormat};
-use command::request::WriteReply;
-use command::{Position, fault};
 use memory::Share;
+use protocol::entry::{Command, CommandAction, LoadFormat};
+use protocol::request::WriteReply;
+use protocol::{Position, fault};
 use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 

@@ -13,8 +13,8 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use command::Position;
 use prost::Message;
+use protocol::Position;
 use sqlite::Error;
 use statefile::StateFileFormat;
 

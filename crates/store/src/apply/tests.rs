@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::entry::{Command, CommandAction};
-use command::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken, SnapshotLimits};
 
 use super::{Applier, Entry, EntryBody, Position};
@@ -89,7 +89,7 @@ impl Fixture {
         };
         let cell = rows.rows.first().and_then(|row| row.cells[0].value.clone());
         cell.map_or("NULL".to_owned(), |value| match value {
-            command::request::Value::Text(text) => text,
+            protocol::request::Value::Text(text) => text,
             other => format!("{other:?}"),
         })
     }

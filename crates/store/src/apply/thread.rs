@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, thread};
 
 use bytes::Bytes;
-use command::Position;
 use parking_lot::Mutex;
+use protocol::Position;
 use sqlite::limits::STACK_BYTES;
 use tokio::sync::{mpsc, oneshot};
 

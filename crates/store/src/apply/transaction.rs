@@ -15,8 +15,8 @@
 //!                      └──► aborted: a later COMMIT with this key has no effect
 //! ```
 
-use command::entry::{AbortTransaction, TransactionCommit};
-use command::request::{IdempotencyKey, WriteReply};
+use protocol::entry::{AbortTransaction, TransactionCommit};
+use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
 
 use crate::apply::idempotency::KeyLookup;

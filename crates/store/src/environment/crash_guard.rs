@@ -30,10 +30,10 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use command::entry::{Command, CommandAction};
-use log::{LogDisk, LogFile};
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::entry::{Command, CommandAction};
+use raft_log::{LogDisk, LogFile};
 use sqlite::Error;
 use statefile::StateFileFormat;
 use tracing::{error, warn};

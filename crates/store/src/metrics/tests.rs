@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{BUCKET_BOUNDS_US, LatencyHistogram, StoreMetrics};
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 
 #[test]
 fn bucket_upper_bounds_are_inclusive() {

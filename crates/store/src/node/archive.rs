@@ -24,11 +24,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::{CommandAction, LoadFormat};
-use log::Log;
 use net::BoxFuture;
 use prost::Message;
+use protocol::Position;
+use protocol::entry::{CommandAction, LoadFormat};
+use raft_log::Log;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::{JournalMode, LocalExtension, QueryCancelToken};
 
@@ -134,7 +134,7 @@ impl Node {
             let read = run_low_priority(self.inner.environment.runner, move || {
                 let stored = log.read(entry.index..entry.index + 1, 0)?;
                 let is_match =
-                    |stored: &log::LogRecord| stored.position.term == entry.term && stored.bytes == entry.body;
+                    |stored: &raft_log::LogRecord| stored.position.term == entry.term && stored.bytes == entry.body;
                 Ok(stored.first().is_some_and(is_match))
             });
             read.await?

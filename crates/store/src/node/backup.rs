@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::Position;
 use net::BoxFuture;
 use parking_lot::Mutex;
+use protocol::Position;
 use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits, TemporaryFile};
 
 use crate::apply::LastApplied;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::SettingsChange;
 use net::BoxFuture;
+use protocol::entry::SettingsChange;
 use tracing::{info, warn};
 
 use crate::apply::changes::ChangeLog;

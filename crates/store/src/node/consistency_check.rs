@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use command::fault;
 use common::Backoff;
 use prost::Message;
+use protocol::fault;
 use statefile::StateFileFormat;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::entry::{ClusterSettings, ExtensionId, ExtensionSet, SettingsChange};
+use protocol::entry::{ClusterSettings, ExtensionId, ExtensionSet, SettingsChange};
 use sqlite::Extensions;
 use sqlite::extensions::display_name;
 use tracing::{info, warn};

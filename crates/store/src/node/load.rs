@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
-use command::request::{IdempotencyKey, WriteReply};
-use log::Log;
 use net::BoxFuture;
 use parking_lot::Mutex;
+use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::request::{IdempotencyKey, WriteReply};
+use raft_log::Log;
 use sqlite::PendingGeneration;
 use sqlite::transfer::load::{self, DatabaseUpload};
 use sqlite::transfer::staging::{self, LoadFileGuard};

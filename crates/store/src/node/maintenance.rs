@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use command::request::{OutcomeKind, RequestKind, Statement, WriteReply};
+use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
@@ -338,10 +338,10 @@ pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<
 }
 
 /// Returns the number of trailing entries to retain after a snapshot.
-fn trailing_entry_count(config: &Config, log: &log::LogStatus) -> u64 {
+fn trailing_entry_count(config: &Config, log: &raft_log::LogStatus) -> u64 {
     // A follower that lags slightly can catch up from these entries without a snapshot.
     let default_count = config.snapshot_entries.saturating_mul(5) / 4;
-    let index = |at: Option<command::Position>| at.map_or(0, |at| at.index);
+    let index = |at: Option<protocol::Position>| at.map_or(0, |at| at.index);
     let log_entries = u128::from(index(log.last).saturating_sub(index(log.purged)));
     // Estimates how many entries fit in `bytes`, based on their average size. If the log is smaller than `bytes`, all
     // entries fit.

@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
-use command::fault;
-use log::{FlushStep, Flusher, Log};
 use net::BoxFuture;
 use parking_lot::Mutex;
+use protocol::fault;
+use raft_log::{FlushStep, Flusher, Log};
 use tokio::sync::{Notify, OnceCell, watch};
 use tracing::info;
 
@@ -152,13 +152,13 @@ fn open_log(
     salt: u64,
     progress: &Arc<NodeProgress>,
 ) -> Result<(Log, FlushThread), Error> {
-    let mut options = log::LogOptions {
+    let mut options = raft_log::LogOptions {
         salt,
         ..config.log.clone()
     };
     match environment.runner {
         Runner::Threads => {
-            let (log, flusher) = log::open(environment.disk.clone(), options)?;
+            let (log, flusher) = raft_log::open(environment.disk.clone(), options)?;
             let progress = progress.clone();
             let flush_thread = thread::Builder::new()
                 .name("flush".to_owned())
@@ -174,7 +174,7 @@ fn open_log(
             let work = Arc::new(Notify::new());
             let wake = work.clone();
             options.notify = Some(Arc::new(move || wake.notify_one()));
-            let (log, flusher) = log::open(environment.disk.clone(), options)?;
+            let (log, flusher) = raft_log::open(environment.disk.clone(), options)?;
             tokio::spawn(flush_inline(
                 flusher,
                 work,

@@ -2,7 +2,7 @@
 //!
 //! The statements run optimistically in a fork, a private view of this node's database. COMMIT appends them to the log
 //! as a single entry. Every replica replays that entry and commits it only if each result matches what the client
-//! received (see [`command::entry::TransactionCommit`]). For example, if a transaction read a balance of 100 and
+//! received (see [`protocol::entry::TransactionCommit`]). For example, if a transaction read a balance of 100 and
 //! another client has since changed it to 90, the replayed SELECT returns a different result and the COMMIT fails with
 //! a conflict.
 //!
@@ -25,15 +25,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
-use command::fault;
-use command::request::{
-    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
-    StatementResult, WriteReply,
-};
 use memory::{Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
+use protocol::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
+use protocol::fault;
+use protocol::request::{
+    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
+    StatementResult, WriteReply,
+};
 use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, result_bytes};
 use tokio::time::Instant;
 

@@ -33,10 +33,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use command::entry::{Command, CommandAction};
-use command::request::{KeyOrigin, Statement, WriteReply};
 use memory::{Reservation, Share};
 use parking_lot::Mutex;
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{KeyOrigin, Statement, WriteReply};
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinError;
@@ -479,13 +479,13 @@ fn has_own_key(command: &Command) -> bool {
 /// Returns whether `text` is one statement whose duration depends on the size of the database and that cannot be split
 /// into smaller writes, such as CREATE INDEX. Such a statement has no default timeout.
 fn is_single_maintenance_statement(text: &str) -> bool {
-    let mut words = sql::tokenize(text);
+    let mut words = sql_syntax::tokenize(text);
     let verb = words.next().unwrap_or_default();
     let is_maintenance = if verb.eq_ignore_ascii_case("CREATE") {
         words.accept("UNIQUE");
         words.accept("INDEX")
     } else {
-        sql::is_one_of(verb, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
+        sql_syntax::is_one_of(verb, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
     };
     is_maintenance && words.skip_while(|word| *word != ";").all(|word| word == ";")
 }

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use bytes::{Buf, Bytes};
-use command::Position;
-use command::entry::{Command, LoadEntry, LoadFormat};
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use prost::Message;
+use protocol::Position;
+use protocol::entry::{Command, LoadEntry, LoadFormat};
 
 use crate::raft::proposal::{
     LogId, MemberRecord, Membership, Proposal, RaftEntry, StoredMembership, Vote, log_id, position,
@@ -149,7 +149,7 @@ pub(crate) fn decode_if_membership(at: Position, body: &Bytes) -> io::Result<Opt
     }
 }
 
-/// A partial view of a command that decodes only its database import action ([`command::entry::CommandAction::Load`]).
+/// A partial view of a command that decodes only its database import action ([`protocol::entry::CommandAction::Load`]).
 #[derive(Clone, PartialEq, Message)]
 struct LoadView {
     #[prost(message, optional, tag = "6")]

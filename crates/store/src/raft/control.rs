@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use net::{Channel, Duplex};
@@ -21,6 +20,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest,
 };
 use parking_lot::Mutex;
+use protocol::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use tokio::time::Instant;
 use tracing::debug;
 

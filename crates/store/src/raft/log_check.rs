@@ -17,9 +17,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use command::Position;
-use log::{Log, LogStatus};
 use parking_lot::Mutex;
+use protocol::Position;
+use raft_log::{Log, LogStatus};
 
 use crate::raft::proposal::{AppendRequest, position};
 use crate::raft::{codec, log_storage};

@@ -1,4 +1,4 @@
-//! Implements openraft's `RaftLogStorage` on top of `log::Log`. It stores entries, the vote and the commit index, and
+//! Implements openraft's `RaftLogStorage` on top of `raft_log::Log`. It stores entries, the vote and the commit index, and
 //! caches recent entries in decoded form ([`EntryCache`]).
 //!
 //! Invariants:
@@ -15,14 +15,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::{Position, fault};
 use futures_util::{Stream, StreamExt, stream};
-use log::{Log, LogRecord};
 use memory::{Reservation, Share};
 use net::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
+use protocol::{Position, fault};
+use raft_log::{Log, LogRecord};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -253,7 +253,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
         let (first, last) = (index(entries.first()), index(entries.last()));
         let metrics = self.metrics.clone();
-        let done = Box::new(move |result: Result<(), log::Error>| {
+        let done = Box::new(move |result: Result<(), raft_log::Error>| {
             metrics.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));
         });
@@ -324,7 +324,7 @@ pub(crate) async fn append(log: &Log, record: LogRecord) -> io::Result<()> {
 }
 
 /// Returns the term of the stored vote, or 0 if there is none.
-pub(crate) fn voted_term(state: &log::LogStatus) -> io::Result<u64> {
+pub(crate) fn voted_term(state: &raft_log::LogStatus) -> io::Result<u64> {
     let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
     Ok(vote.map_or(0, |vote| vote.leader_id.term))
 }
@@ -375,9 +375,9 @@ fn proposal_age(entry: &RaftEntry) -> Option<Duration> {
     }
 }
 
-type FlushReceiver = oneshot::Receiver<Result<(), log::Error>>;
+type FlushReceiver = oneshot::Receiver<Result<(), raft_log::Error>>;
 
-fn make_flush_callback() -> (log::CompletionCallback, FlushReceiver) {
+fn make_flush_callback() -> (raft_log::CompletionCallback, FlushReceiver) {
     let (tx, rx) = oneshot::channel();
     let done = Box::new(move |result| {
         // Sending fails if the waiting task was canceled. That does not affect the log operation, so the error is

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::fault;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::type_config::alias::ChangeMembershipErrorOf;
 use openraft::{ChangeMembers, Instant as _, ServerState};
+use protocol::fault;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{info, warn};

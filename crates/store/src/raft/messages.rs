@@ -7,12 +7,12 @@
 use std::io;
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::ExtensionSet;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use prost::Message;
+use protocol::Position;
+use protocol::entry::ExtensionSet;
 
 use crate::apply::changes::transfer::ChangesChunk;
 use crate::environment::crash_guard::RequestCrash;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::Command;
-use command::request::WriteReply;
 use openraft::OptionalSend;
 use openraft::impls::leader_id_std;
 use openraft::storage::ApplyResponder;
 use prost::Message;
+use protocol::Position;
+use protocol::entry::Command;
+use protocol::request::WriteReply;
 use tokio::time::Instant;
 
 use crate::raft::codec;

@@ -28,10 +28,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::Position;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use net::{Channel, Duplex};
+use protocol::Position;
 use sqlite::transfer::staging::LoadFiles;
 use sqlite::{
     DatabaseReceiver, DatabaseStream, JournalMode, PendingGeneration, QueryCancelToken, SnapshotLimits, StreamDigest,

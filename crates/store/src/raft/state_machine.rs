@@ -22,12 +22,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::CommandAction;
-use command::request::WriteReply;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use protocol::Position;
+use protocol::entry::CommandAction;
+use protocol::request::WriteReply;
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
 

@@ -3,8 +3,8 @@
 use std::io;
 
 use bytes::Bytes;
-use command::Position;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
+use protocol::Position;
 
 use crate::health::HealthReport;
 use crate::raft::messages::{

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use command::entry::Command;
+use protocol::entry::Command;
 use tokio::time::Instant;
 
 use crate::raft::proposal::Proposal;

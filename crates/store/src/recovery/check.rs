@@ -15,9 +15,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use command::Position;
-use log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
-use log::{FsDisk, LogRecord};
+use protocol::Position;
+use raft_log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
+use raft_log::{FsDisk, LogRecord};
 use sqlite::check::LoadFile;
 use sqlite::system_tables::{ReplicaState, SystemTableStatus};
 use sqlite::transfer::staging::StoredLoad;
@@ -262,7 +262,7 @@ fn check_log(dir: &Path, salt: Option<u64>, listener: &dyn CheckListener) -> Res
     }
     let disk = FsDisk::read_only(&log_dir);
     let mut findings = Vec::new();
-    let checked = log::recovery::check(&disk, &mut |item| match item {
+    let checked = raft_log::recovery::check(&disk, &mut |item| match item {
         LogCheckItem::Segment(segment) => {
             listener.on_finding(segment_finding(segment));
             findings.extend(
@@ -339,20 +339,20 @@ fn check_record(file: &str, offset: u64, record: &LogRecord) -> Option<CheckFind
     )
 }
 
-fn log_error_finding(error: &log::Error) -> CheckFinding {
+fn log_error_finding(error: &raft_log::Error) -> CheckFinding {
     match error {
-        log::Error::Corrupt { file, offset, found } => {
+        raft_log::Error::Corrupt { file, offset, found } => {
             corrupt_finding(CheckedComponent::Log, found.clone(), REPLACE_FILE_HINT)
                 .with_offset(Path::new(file), *offset)
         }
-        log::Error::UnsupportedFormat { file, what, remedy, .. } => {
+        raft_log::Error::UnsupportedFormat { file, what, remedy, .. } => {
             corrupt_finding(CheckedComponent::Log, format!("file has {what}"), remedy).with_file(Path::new(file))
         }
-        log::Error::Io { .. }
-        | log::Error::Closed
-        | log::Error::Failed { .. }
-        | log::Error::OutOfOrder { .. }
-        | log::Error::TooLarge { .. } => {
+        raft_log::Error::Io { .. }
+        | raft_log::Error::Closed
+        | raft_log::Error::Failed { .. }
+        | raft_log::Error::OutOfOrder { .. }
+        | raft_log::Error::TooLarge { .. } => {
             CheckFinding::new(CheckedComponent::Log, CheckSeverity::Corrupt, error.to_string())
         }
     }

@@ -14,8 +14,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use command::fault;
 use prost::Message;
+use protocol::fault;
 use rustix::fs::{FlockOperation, flock};
 use statefile::StateFileFormat;
 use tracing::warn;

@@ -37,7 +37,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use command::Position;
+use protocol::Position;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -73,7 +73,7 @@ const ELECTION_TERM_BITS: u32 = 32;
 /// is quarantined in a membership with only one voter.
 pub(crate) async fn force_new_membership(
     identity: NodeIdentity,
-    log: &log::Log,
+    log: &raft_log::Log,
     applied: &LastApplied,
     config: &Config,
     quarantine: Option<String>,
@@ -135,7 +135,7 @@ pub(crate) async fn force_new_membership(
 
 /// Returns the first entry that the operator wants discarded. Returns `None` if no discard was requested, or if a
 /// completed recovery has already replaced that entry. `end` is the last entry of the log.
-fn find_pending_discard(members: &[RecoveryMember], log: &log::Log, end: Position) -> Option<Position> {
+fn find_pending_discard(members: &[RecoveryMember], log: &raft_log::Log, end: Position) -> Option<Position> {
     let [only] = members else { return None };
     // If the log ends before the requested entry, an earlier recovery crashed after it truncated the log but before it
     // appended the new membership. That recovery still has to be completed.
@@ -146,7 +146,7 @@ fn find_pending_discard(members: &[RecoveryMember], log: &log::Log, end: Positio
 /// Returns the entry before `first_discarded`, or an error if the log cannot be truncated there.
 fn find_last_kept_entry(
     dir: &Path,
-    log: &log::Log,
+    log: &raft_log::Log,
     applied: &LastApplied,
     first_discarded: u64,
 ) -> Result<Position, Error> {
@@ -222,7 +222,11 @@ fn derive_node_id(cluster: u64, name: &str) -> NodeId {
 }
 
 /// Builds the log record for the new membership.
-fn make_membership_record(at: Position, cluster: u64, members: &[RecoveryMember]) -> Result<log::LogRecord, Error> {
+fn make_membership_record(
+    at: Position,
+    cluster: u64,
+    members: &[RecoveryMember],
+) -> Result<raft_log::LogRecord, Error> {
     let id = |member: &RecoveryMember| derive_node_id(cluster, &member.name).0;
     let nodes: BTreeMap<u64, MemberRecord> = members
         .iter()
@@ -242,7 +246,7 @@ fn make_membership_record(at: Position, cluster: u64, members: &[RecoveryMember]
         log_id: log_id(at),
         payload: EntryPayload::Membership(membership),
     };
-    Ok(log::LogRecord {
+    Ok(raft_log::LogRecord {
         position: at,
         bytes: codec::encode_entry(&entry),
     })
@@ -273,12 +277,12 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     let config = Config::new(dir.to_owned(), String::new(), identity.address.clone());
     let databases = Databases::open(&config, Runner::Inline)?;
     let applier = Applier::open(&databases.path(), databases.options())?;
-    let options = log::LogOptions {
+    let options = raft_log::LogOptions {
         salt: identity.salt,
         ..config.log.clone()
     };
     // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
-    let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
+    let (log, _flusher) = raft_log::open(open_log_disk(dir)?, options)?;
     let last = log_storage::last_membership(&log, &applier.applied())
         .map_err(Error::io("could not read the last membership"))?;
     let find_discarded = |index| {

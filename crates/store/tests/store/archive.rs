@@ -3,8 +3,8 @@
 
 use std::ops::ControlFlow;
 
-use command::entry::LoadFormat;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
+use protocol::entry::LoadFormat;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
 use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayStop};

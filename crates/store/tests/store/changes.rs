@@ -1,7 +1,7 @@
 //! Tests that a Raft snapshot also transfers the row changes that are retained for the change feed.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
-use command::entry::SettingsChange;
+use protocol::entry::SettingsChange;
 use store::Node;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 

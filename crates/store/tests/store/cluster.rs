@@ -1,6 +1,6 @@
 //! Tests replication, read levels, membership, leadership transfer and catch-up in a three-node cluster.
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::Error;
 use store::member::{AddMemberOutcome, RemovalPolicy};
 

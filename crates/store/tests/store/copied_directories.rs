@@ -1,7 +1,7 @@
 //! Tests that a copied data directory cannot impersonate the original node.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::member::{AddMemberOutcome, Peer};

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::config::Config;
 use store::{Error, Node};
 

@@ -232,17 +232,17 @@ async fn node_stops_when_raft_panics() {
 
 /// Appends an entry with `term` to the log of a stopped node.
 async fn append_uncommitted_entry(fixture: &SingleNode, term: u64) {
-    let disk = log::FsDisk::new(fixture.path("log")).expect("a log directory");
-    let options = log::LogOptions {
+    let disk = raft_log::FsDisk::new(fixture.path("log")).expect("a log directory");
+    let options = raft_log::LogOptions {
         salt: fixture.id.0,
         ..log::LogOptions::default()
     };
-    let (log, flusher) = log::open(Arc::new(disk), options).expect("a valid log");
+    let (log, flusher) = raft_log::open(Arc::new(disk), options).expect("a valid log");
     let flush_thread = flusher.spawn();
     let index = log.status().last.expect("not empty").index + 1;
     let (tx, rx) = tokio::sync::oneshot::channel();
-    let record = log::LogRecord {
-        position: command::Position { term, index },
+    let record = raft_log::LogRecord {
+        position: protocol::Position { term, index },
         // The encoding of a blank Raft entry, which carries no command.
         bytes: vec![0].into(),
     };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::config::Config;
 use store::member::RecoveryMember;

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log::{FsDisk, LogDisk, LogFile};
 use parking_lot::{Condvar, Mutex};
+use raft_log::{FsDisk, LogDisk, LogFile};
 
 use crate::support::{Cluster, execute, execute_ok};
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::recovery::check::{CheckSeverity, CheckedComponent};

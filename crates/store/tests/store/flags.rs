@@ -1,6 +1,6 @@
 //! Tests that the cluster settings take precedence over a node's flags.
 
-use command::entry::SettingsChange;
+use protocol::entry::SettingsChange;
 use store::config::Config;
 
 use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, reopen, transfer_leadership_ok, wait_for};

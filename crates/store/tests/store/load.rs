@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use bytes::Bytes;
-use command::entry::{LoadChunk, LoadFormat};
-use command::request::ReadLevel;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
+use protocol::entry::{LoadChunk, LoadFormat};
+use protocol::request::ReadLevel;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::node::backup::{self, BackupChunk};
 use store::node::load::LoadRequest;
@@ -466,7 +466,7 @@ async fn new_nodes_receive_the_booted_database() {
             .await
             .expect("accepted")
             .outcomes[0]
-            != command::request::StatementResult::default()
+            != protocol::request::StatementResult::default()
     );
     let dir = tempfile::tempdir().expect("a temporary directory");
     let joiner = open(config(dir.path(), "b", true), &cluster.network)

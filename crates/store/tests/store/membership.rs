@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::member::{AddMemberOutcome, NodeId, RemovalPolicy};

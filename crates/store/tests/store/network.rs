@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 
 use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open, query, reopen, wait_for};
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use command::entry::TransactionStatement;
-use command::request::{OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, Value};
 use parking_lot::Mutex;
+use protocol::entry::TransactionStatement;
+use protocol::request::{OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, Value};
 use rusqlite::functions::FunctionFlags;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, params};
@@ -154,7 +154,7 @@ fn format_result(sql: &str, result: &StatementResult) -> String {
             format!("{} after {}", changes.rows_affected, changes.last_insert_id)
         }
         Some(OutcomeKind::Rows(rows)) if !rows.rows.is_empty() => {
-            let row = |row: &command::request::Row| {
+            let row = |row: &protocol::request::Row| {
                 let cells = row.cells.iter().map(|cell| match &cell.value {
                     None => "NULL".to_owned(),
                     Some(Value::Integer(value)) => value.to_string(),

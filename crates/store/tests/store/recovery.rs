@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
+use protocol::request::{RequestKind, Statement};
 use store::Node;
 use store::config::Config;
 use store::member::RecoveryMember;

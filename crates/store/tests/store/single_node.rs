@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 use store::Error;
 
 use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query};

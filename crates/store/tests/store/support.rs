@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use command::request::ReadLevel;
-use command::request::{OutcomeKind, RequestKind, Statement, WriteReply};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use parking_lot::Mutex;
+use protocol::request::ReadLevel;
+use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::{QueryCancelToken, QueryOptions};
 use store::config::Config;
 use store::environment::{
@@ -164,7 +164,7 @@ async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetw
     let environment = Environment {
         transport: Arc::new(TestTransport(network.clone())),
         disk: Arc::new(StallingDisk {
-            disk: log::FsDisk::new(config.dir.join("log")).expect("a log directory"),
+            disk: raft_log::FsDisk::new(config.dir.join("log")).expect("a log directory"),
             stall: network.stall.clone(),
         }),
         clock: Arc::new(WallClock(network.clone())),

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use command::request::{
+use futures_util::FutureExt;
+use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
-use futures_util::FutureExt;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::node::write_queue::WriteOptions;
 use store::{Error, Node};
@@ -136,7 +136,7 @@ async fn read_only_transaction_rejects_writes_but_can_commit() {
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
     let rejected = reading.run(write, RequestKind::Execute, TIMEOUT).await.expect("open");
     assert!(
-        matches!(&rejected[0].kind, Some(OutcomeKind::Error(error)) if error.code == command::error::SQLITE_READONLY),
+        matches!(&rejected[0].kind, Some(OutcomeKind::Error(error)) if error.code == protocol::error::SQLITE_READONLY),
         "{rejected:?}"
     );
     let committed = reading.commit(make_commit_key("reading"), TIMEOUT).await;

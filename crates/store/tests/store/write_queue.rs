@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use command::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use futures_util::FutureExt;
+use protocol::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::member::{NodeId, Peer};

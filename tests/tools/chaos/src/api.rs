@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use checkers::json::{self, Envelope};
-use command::request::Statement;
+use protocol::request::Statement;
 use serde_json::{Value, json};
 
 use crate::http::{ClientRequest, ClientResponse, HttpConnection};

@@ -12,7 +12,7 @@ use checkers::history::{Effect, Outcome, RecordedRead, RecordedWrite, WriteId};
 use checkers::json::{self, Envelope, integer_column, unsigned_column, values_by_id};
 use checkers::rng::SeededRng;
 use checkers::{edge_cases, workload};
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::arguments::WeakenedGuarantee;
 use crate::http::{ClientRequest, HttpConnection, SendError};

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use checkers::json::unsigned_column;
 use checkers::rng::SeededRng;
-use command::request::Statement;
+use protocol::request::Statement;
 use serde_json::Value;
 
 use crate::round::Round;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use checkers::history::HistoryRecorder;
 use checkers::workload::{self, IdBase, make_statement};
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::client::WorkloadClient;
 use crate::consumer::ChangeFeedConsumer;

@@ -5,7 +5,7 @@
 //! The recorded history does not track the effects of these requests. The only requirement is that they have the same
 //! effect on every node (invariant D3).
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::rng::SeededRng;
 

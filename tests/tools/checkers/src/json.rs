@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use command::request::{Statement, Value as SqlValue};
+use protocol::request::{Statement, Value as SqlValue};
 use serde_json::{Value, json};
 
 use crate::history::{Effect, WriteId};

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use command::request::{Parameter, Statement, Value};
+use protocol::request::{Parameter, Statement, Value};
 
 use crate::checker::{INITIAL_BALANCE, INITIAL_REGISTER_VALUE};
 use crate::edge_cases;

@@ -2,10 +2,10 @@
 
 mod model;
 
-use command::request::{Parameter, Statement, Value};
-use http::json::reader;
-use http::json::writer::{self, JsonWriter, Pretty};
+use http_api::json::reader;
+use http_api::json::writer::{self, JsonWriter, Pretty};
 use prost::Message;
+use protocol::request::{Parameter, Statement, Value};
 
 use crate::{Meter, with_memory_limit};
 

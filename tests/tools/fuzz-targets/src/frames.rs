@@ -8,10 +8,10 @@
 
 use bytes::{BufMut, Bytes};
 use cluster::message::{PeerRequest, PeerResponse};
-use command::entry::Command;
 use net::frame::{self, FrameDecoder, HEADER_BYTES, HELLO_BYTES, Hello};
 use net::{Channel, ConnectionError};
 use prost::Message;
+use protocol::entry::Command;
 use store::{MessageKind, reencode};
 
 use crate::{Meter, with_memory_limit};
@@ -205,7 +205,7 @@ fn reencode_stored_records(bytes: Bytes) -> Option<Bytes> {
         let again = Command::from_bytes(written.clone());
         assert_eq!(again.map(|command| command.to_bytes()).ok(), Some(written));
     }
-    encode_message(command::request::WriteReply::decode(bytes).ok()?)
+    encode_message(protocol::request::WriteReply::decode(bytes).ok()?)
 }
 
 fn encode_message(message: impl Message) -> Option<Bytes> {

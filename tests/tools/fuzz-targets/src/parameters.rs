@@ -7,10 +7,10 @@
 use std::cell::OnceCell;
 use std::ops::ControlFlow;
 
-use command::request::{Cell, Parameter, Statement, Value};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
-use http::json::reader;
-use http::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
+use http_api::json::reader;
+use http_api::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
+use protocol::request::{Cell, Parameter, Statement, Value};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 use sqlite::values::{Bindings, NO_VALUES_HINT, ReportedCount};
 use sqlite::{CachedConnection, SqlError, StepStatus};

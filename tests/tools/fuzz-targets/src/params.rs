@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use common::duration::parse_ns;
-use http::request::{ParamError, Params};
+use http_api::request::{ParamError, Params};
 
 use crate::{Meter, duration, with_memory_limit};
 

@@ -7,16 +7,16 @@ use cluster::message::{
     PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ResponseHead,
 };
 use cluster::secret::SecretRecord;
-use command::entry::{
+use net::{Channel, frame};
+use prost::Message;
+use protocol::entry::{
     AbortTransaction, ClusterSettings, Command, CommandAction, ExtensionId, LoadChunk, LoadEntry, LoadFormat,
     SettingsChange, TransactionCommit, TransactionStatement,
 };
-use command::request::{
+use protocol::request::{
     Cell, ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row,
     Statement, StatementResult, Value, WriteCounters, WriteRequest,
 };
-use net::{Channel, frame};
-use prost::Message;
 use quorlited::flags::ALL_FLAGS;
 use service::operation::{
     self, BackupRequest, ForwardedRequest, Operation, ReadConsistency, RemoveNodeRequest, SqlRequest, StepDownRequest,
@@ -573,7 +573,7 @@ fn sample_transaction() -> TransactionCommit {
     }
 }
 
-fn sample_write_reply() -> command::request::WriteReply {
+fn sample_write_reply() -> protocol::request::WriteReply {
     let cell = |value| Cell { value };
     let row = Row {
         cells: vec![
@@ -588,14 +588,14 @@ fn sample_write_reply() -> command::request::WriteReply {
         rows: vec![row],
         error: None,
     };
-    let mut reply = command::request::WriteReply::failed("failed", "key_reused");
+    let mut reply = protocol::request::WriteReply::failed("failed", "key_reused");
     reply.outcomes = vec![
         StatementResult::new(OutcomeKind::Changes(WriteCounters {
             last_insert_id: 1,
             rows_affected: -2,
         })),
         StatementResult::new(OutcomeKind::Rows(rows)),
-        StatementResult::new(OutcomeKind::Error(command::error::SqlError::new("no such table"))),
+        StatementResult::new(OutcomeKind::Error(protocol::error::SqlError::new("no such table"))),
     ];
     reply
 }

@@ -9,8 +9,8 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use fuzz_targets::{Meter, TARGETS, Target};
 use peak_alloc::PeakAlloc;
-use targets::{Meter, TARGETS, Target};
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use log::recovery::{self, LogCheckItem};
-use log::testing::MemDisk;
+use raft_log::recovery::{self, LogCheckItem};
+use raft_log::testing::MemDisk;
 
 use crate::rng::SeededRng;
 

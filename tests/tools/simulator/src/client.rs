@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::request::ReadLevel;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, Value, WriteReply};
+use protocol::request::ReadLevel;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, Value, WriteReply};
 use store::Error;
 use store::node::ReadRequest;
 use tokio::task::JoinHandle;

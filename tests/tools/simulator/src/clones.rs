@@ -16,7 +16,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::SecretFile;
-use log::testing::MemDisk;
+use raft_log::testing::MemDisk;
 use store::Node;
 use store::environment::{Environment, Runner};
 use tokio::time::timeout;

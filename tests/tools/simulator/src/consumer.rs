@@ -15,11 +15,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::changes::{Change, ChangeGroup, ChangeKind};
-use command::entry::SettingsChange;
-use command::request::{Cell, RequestKind, Statement, Value};
-use http::json::changes::ChangeView;
+use http_api::json::changes::ChangeView;
 use mutation::Mutation;
+use protocol::changes::{Change, ChangeGroup, ChangeKind};
+use protocol::entry::SettingsChange;
+use protocol::request::{Cell, RequestKind, Statement, Value};
 use store::Node;
 use store::apply::changes::reader::ChangeItem;
 use xxhash_rust::xxh3::xxh3_64;

@@ -6,8 +6,8 @@
 use std::io;
 use std::sync::Arc;
 
-use log::testing::MemDisk;
-use log::{LogDisk, LogFile};
+use raft_log::testing::MemDisk;
+use raft_log::{LogDisk, LogFile};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::process::{IoOutcome, SimProcess};

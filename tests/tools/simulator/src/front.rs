@@ -12,11 +12,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::http::server::{self, ShutdownHandle, ShutdownSignal};
-use ::http::{ApiOptions, ApiState};
 use cluster::join::{self, JoinOptions};
 use cluster::secret::SecretRecord;
 use cluster::{Bootstrap, PeerClient, PeerServer, SecretFile};
+use http_api::server::{self, ShutdownHandle, ShutdownSignal};
+use http_api::{ApiOptions, ApiState};
 use net::{Channel, Duplex};
 use service::{Service, queue, read};
 use store::Node;

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::SecretFile;
-use log::testing::MemDisk;
 use mutation::Mutation;
 use parking_lot::Mutex;
+use raft_log::testing::MemDisk;
 use store::Node;
 use store::config::Config;
 use store::environment::crash_guard::CrashGuard;

@@ -10,8 +10,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::request::ReadLevel;
-use command::request::WriteReply;
+use protocol::request::ReadLevel;
+use protocol::request::WriteReply;
 use store::Error;
 use store::node::ReadRequest;
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
 use parking_lot::Mutex;
+use protocol::request::{RequestKind, Statement};
 use store::environment::crash_guard::CrashGuard;
 use tokio::time::{sleep, timeout};
 

@@ -13,11 +13,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use log::LogDisk as _;
-use log::testing::MemDisk;
 use mutation::{Mutation, UNKNOWN_FIELD};
 use net::Channel;
 use net::frame::{Hello, VERSION_NEWEST};
+use raft_log::LogDisk as _;
+use raft_log::testing::MemDisk;
 use store::Node;
 use store::config::Config;
 use store::environment::Environment;

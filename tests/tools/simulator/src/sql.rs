@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use command::request::{Statement, Value};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::{Statement, Value};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use store::Node;
 
 use crate::history::{Effect, FinalState, WriteId};

@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster::secret::SecretRecord;
-use command::request::{RequestKind, Statement};
 use inspect::ObservedState;
 use parking_lot::Mutex;
+use protocol::request::{RequestKind, Statement};
 use store::health::DatabaseHealth;
 use store::member::Peer;
 use tokio::sync::watch;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use futures_util::{StreamExt, stream};
+use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 

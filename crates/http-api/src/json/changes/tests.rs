@@ -1,7 +1,7 @@
 //! Tests the messages of the change feed.
 
-use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
-use command::request::{Cell, Value};
+use protocol::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
+use protocol::request::{Cell, Value};
 
 use super::{ChangeView, FeedEncoder, PartCounter};
 use crate::json::writer::{JsonWriter, Pretty};

@@ -1,6 +1,6 @@
 //! Tests the request grammar, parameter values and parse errors.
 
-use command::request::{Parameter, RowCondition, Statement, Value};
+use protocol::request::{Parameter, RowCondition, Statement, Value};
 
 use super::{ParseError, count_items, parse_statements};
 

@@ -4,9 +4,9 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use CellRef::{Blob, Integer, Null, Real, Text};
-use command::error::SqlError;
-use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::error::SqlError;
+use protocol::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use service::ResultEncoder;
 
 use super::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
@@ -589,7 +589,7 @@ fn large_row_is_chunked_without_changing_its_json() {
             }
         }
         assert!(encoder.end(ResultEnd::Complete, Duration::ZERO).is_continue());
-        rendered.extend(encoder.finish(command::rows::ReadEnd::default()).unwrap());
+        rendered.extend(encoder.finish(protocol::rows::ReadEnd::default()).unwrap());
         assert!(rendered == encode_result(style, &named, &[&row, &row]).as_bytes());
     }
 }

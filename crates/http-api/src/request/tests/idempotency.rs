@@ -1,8 +1,8 @@
 //! Tests timestamp extraction from idempotency keys, and validation of the related headers.
 
-use command::request::{ClientKey, KeyOrigin};
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
+use protocol::request::{ClientKey, KeyOrigin};
 
 use crate::request::{IDEMPOTENCY_KEY_HEADER, KEY_SINCE_HEADER, key_timestamp_ms, parse_idempotency_key};
 

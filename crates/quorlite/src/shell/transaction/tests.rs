@@ -16,7 +16,7 @@ fn self_contained_transactions_are_sent_unchanged() {
         ("CREATE TRIGGER a AFTER DELETE ON t BEGIN DELETE FROM b; END", true),
     ] {
         assert_eq!(
-            can_send_in_one_request(&sql::split_statements(text).collect::<Vec<_>>()),
+            can_send_in_one_request(&sql_syntax::split_statements(text).collect::<Vec<_>>()),
             expected,
             "{text}"
         );

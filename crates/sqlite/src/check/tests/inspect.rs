@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use command::Position;
+use protocol::Position;
 use rusqlite::Connection;
 
 use crate::check::{self, DatabaseReport, inspect_database, inspect_dir};

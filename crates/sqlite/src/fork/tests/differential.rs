@@ -2,8 +2,8 @@
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use command::request::SessionCounters;
-use command::rows::CellRef;
+use protocol::request::SessionCounters;
+use protocol::rows::CellRef;
 
 use super::{TestClient, TestDatabase, dump_content, format_result, format_value};
 use crate::clock;

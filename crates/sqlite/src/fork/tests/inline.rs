@@ -1,6 +1,6 @@
 //! Tests which work of a fork counts as short.
 
-use command::request::{RequestKind, Statement};
+use protocol::request::{RequestKind, Statement};
 
 use super::{CLOCK_US, TestDatabase};
 use crate::fork::ForkOptions;

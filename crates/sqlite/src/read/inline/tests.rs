@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use command::request::{Parameter, Statement, Value};
+use protocol::request::{Parameter, Statement, Value};
 
 use super::InlineOutcome;
 use crate::read::reader::tests::reader::{Fixture, RecordingSink, run_query};

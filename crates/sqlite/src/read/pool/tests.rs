@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use command::request::Statement;
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::Statement;
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 
 use super::{ReaderPool, ReaderPoolOptions};

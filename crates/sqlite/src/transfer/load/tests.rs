@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use command::Position;
-use command::request::{RequestKind, Statement, WriteRequest};
+use protocol::Position;
+use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use command::Position;
+use protocol::Position;
 use rusqlite::Connection;
 
 use super::{DatabaseReceiver, DatabaseStream, JournalMode, StreamDigest, StreamSummary};

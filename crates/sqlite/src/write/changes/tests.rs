@@ -1,8 +1,8 @@
 //! Tests that exactly the committed changes are captured.
 
-use command::changes::{ChangeGroup, ChangeKind};
-use command::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 use prost::Message;
+use protocol::changes::{ChangeGroup, ChangeKind};
+use protocol::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 
 use crate::open::DatabaseOptions;
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
@@ -66,7 +66,7 @@ impl Fixture {
 /// Formats each change on one line: `+` for an insert, `-` for a delete, `~` for an update, or a schema change's SQL.
 fn format_changes(group: &ChangeGroup) -> Vec<String> {
     assert_eq!(group.index, 7);
-    let change = |change: &command::changes::Change| {
+    let change = |change: &protocol::changes::Change| {
         if change.kind() == ChangeKind::Schema {
             return change.sql.clone();
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use command::request::{OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
+use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
 use rusqlite::Connection;
 
 use super::ScriptOutcome;

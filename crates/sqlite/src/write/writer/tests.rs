@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use command::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
+use protocol::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
 
 use super::DatabaseWriter;
 use crate::error::Error;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use bytes::Buf;
-use command::changes::ChangeGroup;
+use protocol::changes::ChangeGroup;
 use xxhash_rust::xxh3::Xxh3;
 
 /// Size of each read from the file.

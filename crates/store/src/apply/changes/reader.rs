@@ -5,8 +5,8 @@
 use std::fs::File;
 use std::io::{self, ErrorKind};
 
-use command::changes::{ChangeDecodeError, ChangeGroup};
 use memory::{Exhausted, Reservation, Share};
+use protocol::changes::{ChangeDecodeError, ChangeGroup};
 use tokio::sync::watch;
 use tracing::warn;
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use command::changes::{Change, ChangeGroup, ChangeKind};
-use command::entry::{CommandAction, SettingsChange};
-use command::request::{Cell, Value};
+use protocol::changes::{Change, ChangeGroup, ChangeKind};
+use protocol::entry::{CommandAction, SettingsChange};
+use protocol::request::{Cell, Value};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
 use crate::apply::changes::reader::{ChangeItem, ChangeSelection};

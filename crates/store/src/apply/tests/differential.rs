@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use command::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
+use protocol::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
 use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
+use protocol::entry::{ClusterSettings, Command, CommandAction, ExtensionId, SettingsChange};
 
 use super::{Entry, EntryBody, Fixture, Position, first_statement_error, make_execute_request, make_write_entry};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 
-use command::entry::{ClusterSettings, CommandAction, ExtensionId, ExtensionSet, SettingsChange};
+use protocol::entry::{ClusterSettings, CommandAction, ExtensionId, ExtensionSet, SettingsChange};
 
 use super::{Fixture, command_entry, first_statement_error, make_execute_request, make_write_entry};
 

@@ -1,7 +1,7 @@
 //! Tests that results do not depend on a connection's history. Most tests apply the same entries twice: once on a
 //! single connection, and once with a restart in between.
 
-use command::request::{RequestKind, WriteRequest};
+use protocol::request::{RequestKind, WriteRequest};
 use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, make_execute_request, make_write_entry, make_write_request, without_timings};

@@ -1,6 +1,6 @@
 //! Tests idempotency keys: what is stored, when it is evicted, and which retries are rejected.
 
-use command::request::{ClientKey, ForwardKey, KeyOrigin, RequestKind, WriteReply, WriteRequest};
+use protocol::request::{ClientKey, ForwardKey, KeyOrigin, RequestKind, WriteReply, WriteRequest};
 
 use super::{Fixture, make_execute_request, make_write_entry, make_write_request, with_key, without_timings};
 
@@ -169,7 +169,7 @@ fn write_forwarded_by_a_lagging_node_runs_once() {
     let mut fixture = fixture_with_table();
     let late = || with_forward_key(make_insert(1), 1, 1, 3);
     for index in [1_000_000, 2_000_000] {
-        let before = command::Position {
+        let before = protocol::Position {
             term: 1,
             index: index - 1,
         };

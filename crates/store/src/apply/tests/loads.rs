@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use parking_lot::Mutex;
+use protocol::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use sqlite::disk::{self, FileFaults};
 use sqlite::{
     DatabaseOptions, DatabaseStream, Error, GenerationStore, JournalMode, PendingGeneration, QueryCancelToken,

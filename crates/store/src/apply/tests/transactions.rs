@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use command::entry::{AbortTransaction, CommandAction, TransactionCommit, TransactionStatement};
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply};
+use protocol::entry::{AbortTransaction, CommandAction, TransactionCommit, TransactionStatement};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply};
 use sqlite::{Fork, ForkOptions, ForkPool, ReaderPool, ReaderPoolOptions};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry, without_timings};

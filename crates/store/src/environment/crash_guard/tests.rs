@@ -4,10 +4,10 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use command::entry::{Command, CommandAction};
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRequest};
-use log::testing::MemDisk;
 use net::{BoxFuture, Channel, Duplex};
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRequest};
+use raft_log::testing::MemDisk;
 
 use super::{CrashGuard, Environment, Error, RequestFingerprint};
 use crate::environment::{Clock, HostMachine, Random, Runner, Transport};

@@ -30,13 +30,13 @@ fn reelection_resets_leadership_start_time() {
 
 #[test]
 fn fewer_entries_are_retained_when_they_are_large() {
-    let at = |index| Some(command::Position { term: 1, index });
+    let at = |index| Some(protocol::Position { term: 1, index });
     let config = Config {
         snapshot_entries: 8192,
         retained_log_bytes: 0,
         ..Config::new("data".into(), "1".to_owned(), "127.0.0.1:4002".to_owned())
     };
-    let log = |disk_bytes| log::LogStatus {
+    let log = |disk_bytes| raft_log::LogStatus {
         purged: at(1000),
         last: at(21_000),
         disk_bytes,

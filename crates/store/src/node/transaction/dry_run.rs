@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::request::{SessionCounters, WriteReply, WriteRequest};
+use protocol::request::{SessionCounters, WriteReply, WriteRequest};
 use sqlite::ForkError;
 use tokio::time::Instant;
 

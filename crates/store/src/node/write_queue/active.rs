@@ -6,8 +6,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use command::entry::CommandAction;
-use command::request::Statement;
+use protocol::entry::CommandAction;
+use protocol::request::Statement;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

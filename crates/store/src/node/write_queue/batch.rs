@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::{Command, CommandAction};
-use command::{Position, fault};
+use protocol::entry::{Command, CommandAction};
+use protocol::{Position, fault};
 use sqlite::Interrupt;
 use tokio::time::Instant;
 

@@ -8,9 +8,9 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use command::request::WriteReply;
-use command::{Position, fault};
 use futures_util::StreamExt;
+use protocol::request::WriteReply;
+use protocol::{Position, fault};
 use tokio::time::{sleep, timeout};
 
 use crate::apply::Applier;

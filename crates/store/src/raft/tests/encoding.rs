@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::{Command, CommandAction, TransactionCommit};
-use command::request::WriteRequest;
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, VoteRequest};
+use protocol::Position;
+use protocol::entry::{Command, CommandAction, TransactionCommit};
+use protocol::request::WriteRequest;
 
 use crate::raft::proposal::{LogId, MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
 use crate::raft::tests::make_proposal;

@@ -1,7 +1,7 @@
 //! Tests for reading, truncating, purging and bounding the entry cache.
 
-use command::Position;
 use openraft::EntryPayload;
+use protocol::Position;
 
 use crate::raft::log_storage::EntryCache;
 use crate::raft::proposal::{LogId, RaftEntry, log_id};

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
 
-use command::entry::{Command, CommandAction, SettingsChange};
 use futures_util::FutureExt as _;
 use openraft::EntryPayload;
+use protocol::entry::{Command, CommandAction, SettingsChange};
 use tokio::time::Instant;
 
 use crate::apply::changes::reader::{ChangeItem, WithoutValues};

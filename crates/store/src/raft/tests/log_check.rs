@@ -3,9 +3,9 @@
 
 use std::cell::Cell;
 
-use command::Position;
-use log::LogStatus;
 use openraft::impls::leader_id_std::LeaderId;
+use protocol::Position;
+use raft_log::LogStatus;
 
 use crate::raft::log_check::{AckedIndexes, LogConsistencyCheck, LogView, StartupLogExtent};
 use crate::raft::proposal::{AppendRequest, Vote, log_id};

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use command::Position;
 use net::{BoxFuture, Channel, Duplex};
 use openraft::metrics::SerdeInstant;
 use openraft::type_config::TypeConfigExt;
 use openraft::{EntryPayload, ServerState};
+use protocol::Position;
 use tempfile::TempDir;
 
 use crate::config::Config;
@@ -57,7 +57,7 @@ pub(super) async fn start_single_node() -> (TempDir, Node) {
     let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
     let environment = Environment {
         transport: Arc::new(NoTransport),
-        disk: Arc::new(log::FsDisk::new(dir.path().join("log")).expect("a log directory")),
+        disk: Arc::new(raft_log::FsDisk::new(dir.path().join("log")).expect("a log directory")),
         clock: Arc::new(ZeroClock),
         random: Arc::new(SequentialRandom(AtomicU64::new(7))),
         runner: Runner::Threads,

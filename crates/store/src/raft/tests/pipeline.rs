@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::Position;
-use command::entry::{Command, CommandAction};
-use command::request::{Statement, WriteRequest};
 use futures_util::{Stream, stream};
 use net::Duplex;
 use openraft::EntryPayload;
 use openraft::error::RPCError;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::AppendEntriesRequest;
+use protocol::Position;
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{Statement, WriteRequest};
 use tokio::sync::mpsc;
 
 use crate::environment::tests;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use command::Position;
-use command::request::{RequestKind, Statement};
 use net::Duplex;
 use openraft::impls::leader_id_std::LeaderId;
+use protocol::Position;
+use protocol::request::{RequestKind, Statement};
 use sqlite::{DatabaseReceiver, StreamDigest, StreamSummary};
 use tokio::sync::{mpsc, oneshot};
 

@@ -4,12 +4,12 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use command::Position;
 use futures_util::{Stream, StreamExt, stream};
 use net::BoxFuture;
 use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
+use protocol::Position;
 use tempfile::TempDir;
 
 use crate::apply::Applier;
@@ -110,8 +110,8 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let disk = Arc::new(log::FsDisk::new(dir.path().join("log")).expect("a log directory"));
-        let (log, flusher) = log::open(disk, log::LogOptions::default()).expect("a new log");
+        let disk = Arc::new(raft_log::FsDisk::new(dir.path().join("log")).expect("a log directory"));
+        let (log, flusher) = raft_log::open(disk, raft_log::LogOptions::default()).expect("a new log");
         flusher.spawn();
         let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
         let databases = Arc::new(Databases::open(&config, Runner::Inline).expect("a new database"));

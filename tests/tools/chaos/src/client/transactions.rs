@@ -8,7 +8,7 @@ use checkers::history::{Effect, Outcome, RecordedWrite, WriteId};
 use checkers::json::{self, Envelope, integer_column};
 use checkers::lists::{ListStep, ObservedOutcome};
 use checkers::workload;
-use command::request::Statement;
+use protocol::request::Statement;
 use serde_json::Value;
 
 use super::lists::with_read_results;

@@ -1,7 +1,7 @@
 //! A slow but simple reference parser for request bodies. It relies on serde_json to validate JSON and decode strings.
 
-use command::request::{Parameter, RowCondition, Statement, Value};
-use http::json::reader::ParseError;
+use http_api::json::reader::ParseError;
+use protocol::request::{Parameter, RowCondition, Statement, Value};
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, Visitor};
 
 /// The JSON nesting depth that the production parser must support. That parser may reject input that is nested more

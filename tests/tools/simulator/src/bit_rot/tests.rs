@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use command::Position;
-use log::testing::MemDisk;
-use log::{FlushStep, LogDisk, LogOptions, LogRecord};
+use protocol::Position;
+use raft_log::testing::MemDisk;
+use raft_log::{FlushStep, LogDisk, LogOptions, LogRecord};
 
 use super::{BLOCK_BYTES, CorruptionKind, INTACT_TAIL_BYTES, corrupt_segments, used_segments};
 use crate::rng::SeededRng;
@@ -32,7 +32,7 @@ fn stale_data_in_a_recycled_segment_is_ignored() {
         segment_bytes: 16 * 1024,
         ..LogOptions::default()
     };
-    let (log, mut flusher) = log::open(Arc::new(disk.clone()), options).unwrap();
+    let (log, mut flusher) = raft_log::open(Arc::new(disk.clone()), options).unwrap();
     for index in 0..3 {
         let record = LogRecord {
             position: Position { term: 1, index },

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use checkers::json::{self, Envelope, ResultRows, integer_column, unsigned_column, values_by_id};
-use command::request::ReadLevel;
-use command::request::{
+use protocol::request::ReadLevel;
+use protocol::request::{
     Cell, ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, ResultSet as Returned, Row, Statement,
     StatementResult, Value, WriteCounters, WriteReply,
 };

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use command::request::{
+use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, SessionCounters, Statement, StatementResult, Value,
     WriteReply,
 };

@@ -4,7 +4,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
+use protocol::request::{RequestKind, Statement};
 use store::Error;
 use tokio::time::timeout;
 

@@ -1,8 +1,8 @@
 //! Runs list-append transactions, which append unique values to lists and read the lists back. A transaction is either
 //! one write request with several steps, or a read of several lists from one snapshot.
 
-use command::request::ReadLevel;
-use command::request::{OutcomeKind, RequestKind, WriteReply};
+use protocol::request::ReadLevel;
+use protocol::request::{OutcomeKind, RequestKind, WriteReply};
 
 use super::{RetryResult, SimClient, first_error, make_idempotency_key};
 use crate::history::WriteId;
@@ -106,7 +106,7 @@ impl SimClient {
 
 /// Fills in the read steps with the list contents from `reply`.
 pub(super) fn fill_in_read_results(steps: Vec<ListStep>, reply: &WriteReply) -> Vec<ListStep> {
-    let fill = |(step, outcome): (ListStep, Option<&command::request::StatementResult>)| match (
+    let fill = |(step, outcome): (ListStep, Option<&protocol::request::StatementResult>)| match (
         step,
         outcome.and_then(|it| it.kind.as_ref()),
     ) {

@@ -3,7 +3,7 @@
 //!
 //! Every written value is unique within a run, so a read identifies the write that it observed.
 
-use command::request::ReadLevel;
+use protocol::request::ReadLevel;
 
 use super::{SimClient, make_idempotency_key};
 use crate::history::{Effect, Outcome, WriteId};

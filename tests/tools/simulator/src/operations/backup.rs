@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
-use command::request::Value;
+use protocol::request::Value;
 use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use sqlite::{JournalMode, QueryCancelToken};

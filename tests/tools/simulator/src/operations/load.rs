@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::entry::{LoadChunk, LoadFormat};
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
+use protocol::entry::{LoadChunk, LoadFormat};
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
 use store::node::load::LoadRequest;
 

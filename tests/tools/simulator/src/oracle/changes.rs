@@ -1,6 +1,6 @@
 //! Generates random INSERT, UPDATE and DELETE statements for every kind of table.
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::oracle::grammar::Grammar;
 use crate::oracle::model::{ColumnModel, TableKind, TableModel};

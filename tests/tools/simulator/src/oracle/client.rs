@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::entry::SettingsChange;
-use command::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
+use protocol::entry::SettingsChange;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
 
 use crate::client::is_definite_rejection;
@@ -237,7 +237,7 @@ pub fn read_database_contents(running: &RunningNode) -> Result<Option<ContentSam
     let index = run_query(APPLIED_INDEX_SQL)?;
     let contents = DatabaseContents::read(&mut run_query)?;
     let value = index.first().and_then(|row| row.cells.first()?.value.clone());
-    let Some(command::request::Value::Integer(index)) = value else {
+    let Some(protocol::request::Value::Integer(index)) = value else {
         return Ok(None);
     };
     Ok(Some(ContentSample {

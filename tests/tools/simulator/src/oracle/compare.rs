@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use command::request::{OutcomeKind, WriteReply, WriteRequest};
+use protocol::request::{OutcomeKind, WriteReply, WriteRequest};
 
 use crate::counts::EventCounts;
 use crate::oracle::contents::{self, DatabaseContents};

@@ -4,7 +4,7 @@
 //! The same plain SELECTs run on the reference database and on a node, so the comparison does not depend on Quorlite's
 //! content hash being correct.
 
-use command::request::Row;
+use protocol::request::Row;
 
 /// A function that runs a query and returns its rows. All queries in one comparison must see the same database state.
 pub type QueryFn<'a> = &'a mut dyn FnMut(&str) -> Result<Vec<Row>, String>;
@@ -107,7 +107,7 @@ pub fn format_row(row: &Row) -> String {
 }
 
 fn format_cell(row: &Row, column: usize) -> String {
-    use command::request::Value;
+    use protocol::request::Value;
     match row.cells.get(column).and_then(|cell| cell.value.as_ref()) {
         None => "NULL".to_owned(),
         Some(Value::Integer(value)) => value.to_string(),

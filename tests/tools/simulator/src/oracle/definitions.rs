@@ -1,6 +1,6 @@
 //! Generates random DDL that creates, alters and drops tables, indexes, triggers and views.
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::oracle::grammar::Grammar;
 use crate::oracle::model::{ColumnModel, ColumnType, TableKind, TableModel};

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use command::request::{Parameter, RequestKind, Statement, Value};
+use protocol::request::{Parameter, RequestKind, Statement, Value};
 
 use crate::oracle::model::{ColumnType, SchemaModel};
 use crate::rng::SeededRng;

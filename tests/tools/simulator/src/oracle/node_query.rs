@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use command::request::{Cell, Row, Statement, Value};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::{Cell, Row, Statement, Value};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use store::Node;
 
 /// Timeout for acquiring a reader connection. The simulator runs one query at a time, so a connection is always

@@ -1,7 +1,7 @@
 //! Generates random SELECTs. They are sent as part of a write request, so they run when its log entry is applied. Each
 //! SELECT has a deterministic row order.
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use crate::oracle::grammar::Grammar;
 use crate::oracle::model::{TableKind, TableModel};

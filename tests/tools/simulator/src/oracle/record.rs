@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use command::entry::CommandAction;
-use command::request::{WriteReply, WriteRequest};
 use parking_lot::Mutex;
+use protocol::entry::CommandAction;
+use protocol::request::{WriteReply, WriteRequest};
 #[cfg(debug_assertions)]
 use store::apply::set_batch_listener;
 use store::apply::{Entry, EntryBody};

@@ -8,12 +8,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use command::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError};
-use command::request::{
+use parking_lot::Mutex;
+use protocol::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError};
+use protocol::request::{
     Cell, ClientKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row, Statement as Text,
     StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
 };
-use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::ValueRef;

@@ -8,9 +8,9 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use command::Position;
-use command::entry::{Command, CommandAction};
-use command::request::{RequestKind, Value, WriteRequest};
+use protocol::Position;
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{RequestKind, Value, WriteRequest};
 use sqlite::DatabaseOptions;
 use store::apply::{Applier, Entry, EntryBody};
 

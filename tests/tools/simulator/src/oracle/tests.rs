@@ -2,7 +2,7 @@
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use command::request::WriteRequest;
+use protocol::request::WriteRequest;
 
 use crate::oracle::grammar::Grammar;
 use crate::oracle::reference::{EntryResult, ReferenceDatabase};

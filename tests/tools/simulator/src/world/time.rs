@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::request::{OutcomeKind, RequestKind, Statement, Value, WriteReply};
+use protocol::request::{OutcomeKind, RequestKind, Statement, Value, WriteReply};
 use store::environment::Clock;
 use tokio::time::sleep;
 

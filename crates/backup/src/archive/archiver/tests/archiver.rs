@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use command::request::{RequestKind, Statement};
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
+use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};

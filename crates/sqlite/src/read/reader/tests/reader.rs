@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use command::request::{Parameter, Statement, Value};
-use command::rows::{CellRef, Columns, ResultEnd, RowSink};
+use protocol::request::{Parameter, Statement, Value};
+use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 
 use crate::clock::MonotonicClock;

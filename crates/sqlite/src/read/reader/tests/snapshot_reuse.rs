@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread;
 
-use command::request::Statement;
+use protocol::request::Statement;
 use rusqlite::Connection;
 
 use crate::ffi::connection;

@@ -1,6 +1,6 @@
 //! Tests that a reused reader never returns stale information that it cached before the database changed.
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use super::reader::{Fixture, run_query};
 use crate::read::authorizer::SqlClass;

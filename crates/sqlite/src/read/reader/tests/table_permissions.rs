@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use command::request::Statement;
+use protocol::request::Statement;
 
 use super::reader::{Fixture, run_query};
 use crate::read::reader::QueryOptions;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use command::Position;
-use command::request::{RequestKind, Statement, WriteRequest};
+use protocol::Position;
+use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::{Connection, OpenFlags};
 
 use super::Fixture;

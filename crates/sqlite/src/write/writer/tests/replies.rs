@@ -1,6 +1,6 @@
 //! Tests the contents of write replies: counters, rows, errors and atomicity.
 
-use command::request::{Parameter, RequestKind, RowCondition, Statement, Value};
+use protocol::request::{Parameter, RequestKind, RowCondition, Statement, Value};
 
 use super::{Fixture, format_reply, make_write_request, query_with_plain_sqlite};
 use crate::open::DatabaseOptions;
@@ -371,7 +371,7 @@ fn long_error_messages_are_truncated() {
         ));
         assert_eq!(reply.outcomes.len(), count);
         for outcome in reply.outcomes {
-            let Some(command::request::OutcomeKind::Error(crate::SqlError { message, .. })) = outcome.kind else {
+            let Some(protocol::request::OutcomeKind::Error(crate::SqlError { message, .. })) = outcome.kind else {
                 panic!("no error")
             };
             assert!(

@@ -1,6 +1,6 @@
 //! Tests the restrictions and resource limits on writes.
 
-use command::request::{RequestKind, WriteRequest};
+use protocol::request::{RequestKind, WriteRequest};
 
 use super::{Fixture, format_reply, make_write_request};
 use crate::error::Error;

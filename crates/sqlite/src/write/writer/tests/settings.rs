@@ -1,6 +1,6 @@
 //! Tests that settings and transactions are scoped to one request and do not leak into the next.
 
-use command::request::RequestKind;
+use protocol::request::RequestKind;
 
 use super::{Fixture, format_reply, make_write_request};
 use crate::open::DatabaseOptions;
