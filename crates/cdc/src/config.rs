@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use common::Backoff;
 use common::config_file::{ConfigObject, ConfigResult, read_file};
-use outbound::TlsSettings;
+use net::http_client::TlsSettings;
 use regex::Regex;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Url};

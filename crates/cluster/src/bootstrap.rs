@@ -26,8 +26,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use common::state_file::StateFileFormat;
 use service::route::PeerRecord;
-use statefile::StateFileFormat;
 use store::Node;
 use store::member::{NodeId, Peer};
 use tokio::sync;

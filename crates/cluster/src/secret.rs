@@ -12,8 +12,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use common::state_file::{self, StateFileFormat};
 use net::{ClusterSecret, NodeSecrets};
-use statefile::StateFileFormat;
 use tracing::warn;
 
 use crate::Error;
@@ -73,7 +73,7 @@ impl SecretFile {
     pub fn open(dir: &Path, secrets: NodeSecrets) -> Result<Self, Error> {
         let path = dir.join(FILE_NAME);
         let record: Option<SecretRecord> = match SECRET_FILE_FORMAT.read(&path) {
-            Err(statefile::Error::Corrupt { path, what }) => {
+            Err(state_file::Error::Corrupt { path, what }) => {
                 warn!(path = %path.display(), what, "cluster secret file is corrupt; treating it as missing");
                 None
             }

@@ -1,8 +1,10 @@
-//! Small utilities that the server and the command-line tools share, so that both accept the same syntax and report
-//! errors in the same way. For calendar dates, use `chrono` directly.
+//! Small utilities that any crate may use. Sharing them makes the server and the command-line tools accept the same
+//! syntax and report errors in the same way. For calendar dates, use `chrono` directly.
 
+pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
+pub mod state_file;
 
 use std::error::Error;
 use std::time::Duration;

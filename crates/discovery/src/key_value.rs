@@ -17,7 +17,7 @@ use cluster::registry::{KEY_READ_INTERVAL_MAX, KEY_WRITE_INTERVAL, LeaderRecord,
 use common::config_file::{ConfigObject, ConfigResult, read_file};
 use common::error_chain;
 use net::BoxFuture;
-use outbound::TlsSettings;
+use net::http_client::TlsSettings;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};

@@ -1,6 +1,7 @@
 //! The framed transport between nodes: listens on the inter-node port, dials peers, and exchanges checksummed frames.
 //!
-//! This crate never decodes a frame's payload, and depends on no other crate in the workspace.
+//! This crate never decodes a frame's payload, and depends on no other crate in the workspace. It also configures
+//! TLS for the HTTP API ([`tls`]) and for connections to other systems ([`http_client`]).
 //!
 //! ```text
 //!  dialer ──hello(channel)─────────► listener ──► accept(channel, duplex, peer)
@@ -22,6 +23,7 @@
 
 pub mod connection;
 pub mod frame;
+pub mod http_client;
 pub mod secret;
 pub mod tls;
 

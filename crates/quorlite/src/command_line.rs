@@ -28,7 +28,7 @@ pub struct CommandLine {
 #[derive(Subcommand)]
 pub enum Command {
     Bench(bench::BenchOptions),
-    Generate(cli_docs::GenerateArguments),
+    Generate(common::cli_docs::GenerateArguments),
     Migrate(migrate::MigrateArguments),
     Proxy(proxy::ProxyArguments),
     RollingRestart(admin::RestartArguments),

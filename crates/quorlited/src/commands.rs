@@ -45,7 +45,7 @@ localhost, and expire after 10 years. Run the command again to renew them or to 
     /// Check a stopped node's identity, Raft log and database for corruption and for consistency with each other.
     Check(check::CheckArguments),
     /// Write the man pages, or print a tab completion script.
-    Generate(cli_docs::GenerateArguments),
+    Generate(common::cli_docs::GenerateArguments),
     /// Read a password from standard input, and print its hash for the -auth file.
     Password,
     /// Make a stopped node the only member of its cluster, after a majority of the voters is permanently lost.

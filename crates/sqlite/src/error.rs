@@ -236,12 +236,12 @@ impl Error {
     }
 }
 
-impl From<statefile::Error> for Error {
-    fn from(error: statefile::Error) -> Self {
+impl From<common::state_file::Error> for Error {
+    fn from(error: common::state_file::Error) -> Self {
         match error {
-            statefile::Error::Corrupt { path, what: reason }
-            | statefile::Error::NewerVersion { path, what: reason } => Self::UnrecognizedFile { path, reason },
-            statefile::Error::Io { what, source } => Self::Io { what, source },
+            common::state_file::Error::Corrupt { path, what: reason }
+            | common::state_file::Error::NewerVersion { path, what: reason } => Self::UnrecognizedFile { path, reason },
+            common::state_file::Error::Io { what, source } => Self::Io { what, source },
         }
     }
 }

@@ -28,8 +28,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use common::state_file::StateFileFormat;
 use prost::Message;
-use statefile::StateFileFormat;
 
 use crate::disk::{self, FileRemover};
 use crate::error::Error;

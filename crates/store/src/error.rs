@@ -233,13 +233,12 @@ pub enum WriteOutcome {
     Rejected,
 }
 
-impl From<statefile::Error> for Error {
-    fn from(error: statefile::Error) -> Self {
+impl From<common::state_file::Error> for Error {
+    fn from(error: common::state_file::Error) -> Self {
         match error {
-            statefile::Error::Corrupt { path, what } | statefile::Error::NewerVersion { path, what } => {
-                Self::InvalidDataDir { path, what }
-            }
-            statefile::Error::Io { what, source } => Self::Io {
+            common::state_file::Error::Corrupt { path, what }
+            | common::state_file::Error::NewerVersion { path, what } => Self::InvalidDataDir { path, what },
+            common::state_file::Error::Io { what, source } => Self::Io {
                 what: format!("could not {what}"),
                 source,
             },

@@ -30,13 +30,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::ExtensionId;
 use sqlite::limits::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{ContentSnapshot, Generation, IntegrityStatus, QueryCancelToken, SnapshotLimits, VerificationResult};
-use statefile::StateFileFormat;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
@@ -411,11 +411,11 @@ impl Quarantine {
         let (reason, persisted_generation) = match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
             Ok(Some(record)) if record.generation == generation => (Some(record.reason), Some(generation)),
             Ok(Some(_)) => {
-                statefile::remove(&path)?;
+                state_file::remove(&path)?;
                 (None, None)
             }
             Ok(None) => (None, None),
-            Err(corruption @ statefile::Error::Corrupt { .. }) => (Some(reason_for_corrupt_file(&corruption)), None),
+            Err(corruption @ state_file::Error::Corrupt { .. }) => (Some(reason_for_corrupt_file(&corruption)), None),
             Err(error) => return Err(error.into()),
         };
         if let Some(reason) = &reason {
@@ -439,7 +439,7 @@ impl Quarantine {
     pub(crate) fn read_offline(dir: &Path) -> Result<Option<(u64, String)>, Error> {
         let path = dir.join(QUARANTINE_FILE);
         match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
-            Err(statefile::Error::Corrupt { path, what }) => Err(Error::InvalidDataDir {
+            Err(state_file::Error::Corrupt { path, what }) => Err(Error::InvalidDataDir {
                 what: format!("{what}: the node will start in quarantine"),
                 path,
             }),
@@ -521,12 +521,12 @@ impl Quarantine {
         self.is_active.store(false, Ordering::Release);
         *persisted_generation = None;
         info!("leaving quarantine");
-        Ok(self.path.as_deref().map_or(Ok(()), statefile::remove)?)
+        Ok(self.path.as_deref().map_or(Ok(()), state_file::remove)?)
     }
 }
 
 /// Returns the reason to report when the quarantine file is corrupt.
-fn reason_for_corrupt_file(corruption: &statefile::Error) -> String {
+fn reason_for_corrupt_file(corruption: &state_file::Error) -> String {
     format!(
         "{corruption}, so the original reason for the quarantine is unknown; if this node cannot resync from \
          another node, remove that file"
@@ -553,7 +553,7 @@ impl PendingFeedReset {
     fn open(dir: &Path) -> Result<Self, Error> {
         let path = dir.join(FEED_RESET_FILE);
         let is_pending = match FEED_RESET_FORMAT.read::<()>(&path) {
-            Err(statefile::Error::Corrupt { .. }) => true,
+            Err(state_file::Error::Corrupt { .. }) => true,
             read => read?.is_some(),
         };
         Ok(Self {
@@ -585,7 +585,7 @@ impl PendingFeedReset {
             return;
         }
         *count = 0;
-        if let Err(error) = self.path.as_deref().map_or(Ok(()), statefile::remove) {
+        if let Err(error) = self.path.as_deref().map_or(Ok(()), state_file::remove) {
             warn!(%error, "could not remove the feed-reset file; a restart will reset the change feed again");
         }
     }
@@ -662,7 +662,7 @@ impl DatabaseOrigin {
                 source: NodeId(record.source),
                 path,
             }),
-            Err(corruption @ statefile::Error::Corrupt { .. }) => OriginStatus::Unusable(format!(
+            Err(corruption @ state_file::Error::Corrupt { .. }) => OriginStatus::Unusable(format!(
                 "{corruption}, so this database may be an empty placeholder; if this node cannot resync from \
                  another node, inspect the database and remove that file if the data is complete"
             )),
@@ -673,7 +673,7 @@ impl DatabaseOrigin {
     /// Deletes the origin file after a verification has confirmed the database.
     fn remove(self) {
         info!("the database received from another node passed verification");
-        if let Err(error) = statefile::remove(&self.path) {
+        if let Err(error) = state_file::remove(&self.path) {
             // The leftover origin file is harmless. It only causes the database to be verified again after a restart.
             warn!(%error, "could not remove the origin file of the verified database; the database will be verified again \
                  after a restart");

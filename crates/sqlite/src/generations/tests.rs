@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use statefile::StateFileFormat;
+use common::state_file::StateFileFormat;
 
 use super::{GenerationStore, POINTER_FORMAT, Pointer};
 use crate::error::Error;

@@ -13,10 +13,10 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use common::state_file::{self, StateFileFormat};
 use prost::Message;
 use protocol::Position;
 use sqlite::Error;
-use statefile::StateFileFormat;
 
 use crate::apply::Applier;
 use crate::error;
@@ -58,7 +58,7 @@ impl RecoveryHints {
         let path = dir.join(HINTS_FILE_NAME);
         let record = match HINTS_FORMAT.read(&path) {
             Ok(record) => record.unwrap_or_default(),
-            Err(statefile::Error::Corrupt { .. }) => HintsRecord::default(),
+            Err(state_file::Error::Corrupt { .. }) => HintsRecord::default(),
             Err(error) => return Err(error.into()),
         };
         Ok(Self { path, record })

@@ -30,12 +30,12 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::{Command, CommandAction};
 use raft_log::{LogDisk, LogFile};
 use sqlite::Error;
-use statefile::StateFileFormat;
 use tracing::{error, warn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -219,7 +219,7 @@ impl CrashGuard {
         let boot_id_hash = xxh3_64(environment.machine.boot_id.as_bytes());
         let path = dir.join(CRASH_FILE);
         let stored = match CRASH_FORMAT.read::<CrashHistory>(&path) {
-            Err(statefile::Error::Corrupt { .. }) => CrashHistory::default(),
+            Err(state_file::Error::Corrupt { .. }) => CrashHistory::default(),
             read => read?.unwrap_or_default(),
         };
         let mut state = self.state.lock();

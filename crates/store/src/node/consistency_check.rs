@@ -18,9 +18,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use common::Backoff;
+use common::state_file::StateFileFormat;
 use prost::Message;
 use protocol::fault;
-use statefile::StateFileFormat;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{info, warn};

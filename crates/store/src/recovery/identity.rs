@@ -14,10 +14,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use common::state_file::{self, StateFileFormat};
 use prost::Message;
 use protocol::fault;
 use rustix::fs::{FlockOperation, flock};
-use statefile::StateFileFormat;
 use tracing::warn;
 
 use crate::config::Config;
@@ -191,7 +191,7 @@ pub(crate) fn read(dir: &Path) -> Result<Option<NodeIdentity>, Error> {
             Err(invalid_data_dir(dir, what))
         }
         Ok(identity) => Ok(identity),
-        Err(statefile::Error::Corrupt { path, what }) => Err(invalid_data_dir(
+        Err(state_file::Error::Corrupt { path, what }) => Err(invalid_data_dir(
             &path,
             format!("{what}; restore the file, or move the data directory elsewhere and rejoin the node"),
         )),

@@ -1,6 +1,6 @@
 //! Tests for the quarantine file: restarts, generation switches, corruption and write failures.
 
-use statefile::StateFileFormat;
+use common::state_file::StateFileFormat;
 
 use crate::error::Error;
 use crate::health::{QUARANTINE_FILE, QUARANTINE_FORMAT, Quarantine, QuarantineRecord};
