@@ -16,6 +16,9 @@ use super::{RESPONSE_TIMEOUT, TIMEOUT_PARAMETER, WRITE_ATTEMPTS_MAX, WorkloadCli
 use crate::http::{ClientRequest, ClientResponse, SendError};
 use crate::topology::NodeIndex;
 
+#[cfg(test)]
+mod tests;
+
 const TRANSACTION_MODES: [&str; 3] = ["write", "deferred", "concurrent"];
 
 /// Maximum number of attempts per transfer, regardless of why the earlier attempts were aborted.
@@ -32,6 +35,46 @@ struct OpenTransaction {
     token: String,
     /// The node on which the transaction began. It receives most of the transaction's requests.
     node: NodeIndex,
+}
+
+/// Whether a transaction has executed a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Access {
+    ReadOnly,
+    ReadWrite,
+}
+
+/// The response to one COMMIT request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CommitResponse {
+    Committed { index: u64 },
+    Conflict,
+    Aborted,
+    Unknown,
+}
+
+impl CommitResponse {
+    /// Returns whether a repeated COMMIT may return `repeat` after the first COMMIT returned `self`.
+    fn allows_repeat(self, repeat: Self, access: Access) -> bool {
+        match (self, repeat) {
+            (Self::Unknown, _) | (_, Self::Unknown) => true,
+            // The log indexes may differ, because a repeated COMMIT can report the index of a later entry that resolved
+            // the outcome.
+            (Self::Committed { .. }, Self::Committed { .. }) => true,
+            // The COMMIT of a transaction that wrote nothing is not logged, so only the transaction's node knows of it.
+            (Self::Committed { .. }, Self::Aborted) => access == Access::ReadOnly,
+            (Self::Committed { .. }, Self::Conflict) | (_, Self::Committed { .. }) => false,
+            (Self::Conflict | Self::Aborted, Self::Conflict | Self::Aborted) => true,
+        }
+    }
+
+    fn outcome(self) -> Outcome {
+        match self {
+            Self::Committed { index } => Outcome::Acknowledged { index, value: None },
+            Self::Conflict | Self::Aborted => Outcome::Rejected,
+            Self::Unknown => Outcome::Unknown,
+        }
+    }
 }
 
 impl WorkloadClient {
@@ -88,7 +131,7 @@ impl WorkloadClient {
             return Outcome::Rejected;
         };
         match self.execute_transfer(&open, id, from, to) {
-            Some(()) => self.commit_with_retry(&open),
+            Some(()) => self.commit_with_retry(&open, Access::ReadWrite),
             None => self.abandon_transaction(&open),
         }
     }
@@ -112,10 +155,14 @@ impl WorkloadClient {
 
     fn run_interactive_list_transaction(&mut self, mode: &'static str) {
         let (id, mut steps) = self.generate_list_transaction();
+        let access = match steps.iter().any(|step| matches!(step, ListStep::Append { .. })) {
+            true => Access::ReadWrite,
+            false => Access::ReadOnly,
+        };
         let begin = self.round.suite.next_timestamp();
         let outcome = match self.begin_transaction(mode) {
             Some(open) => match self.execute_list_steps(&open, &mut steps) {
-                Some(()) => self.commit_with_retry(&open),
+                Some(()) => self.commit_with_retry(&open, access),
                 None => self.abandon_transaction(&open),
             },
             None => Outcome::Rejected,
@@ -193,51 +240,44 @@ impl WorkloadClient {
 
     /// Commits, retrying on random nodes until the outcome is known or the attempts are exhausted. Sometimes repeats
     /// the COMMIT to check that it reports the same outcome.
-    fn commit_with_retry(&mut self, open: &OpenTransaction) -> Outcome {
+    fn commit_with_retry(&mut self, open: &OpenTransaction, access: Access) -> Outcome {
         let mut node = open.node;
         for _ in 0..WRITE_ATTEMPTS_MAX {
-            let outcome = self.try_commit(node, open);
+            let first = self.try_commit(node, open);
             node = self.rng.index(self.connections.len());
-            if outcome == Outcome::Unknown {
+            if first == CommitResponse::Unknown {
                 std::thread::sleep(self.rng.millis(5, 150));
                 continue;
             }
             if self.rng.one_in(5) {
-                let again = self.try_commit(node, open);
-                // Compare only the kind of outcome. The log indexes may differ, because a repeated COMMIT can report
-                // the index of a later entry that resolved the outcome.
-                let is_same = matches!(
-                    (outcome, again),
-                    (Outcome::Acknowledged { .. }, Outcome::Acknowledged { .. })
-                        | (Outcome::Rejected, Outcome::Rejected)
-                );
-                if !is_same && again != Outcome::Unknown {
+                let repeat = self.try_commit(node, open);
+                if !first.allows_repeat(repeat, access) {
                     self.round.suite.fail(format!(
-                        "a COMMIT returned {outcome:?}, but {again:?} when repeated on n{}",
+                        "a COMMIT returned {first:?}, but {repeat:?} when repeated on n{}",
                         node + 1
                     ));
                 }
             }
-            return outcome;
+            return first.outcome();
         }
         Outcome::Unknown
     }
 
-    fn try_commit(&mut self, node: NodeIndex, open: &OpenTransaction) -> Outcome {
+    fn try_commit(&mut self, node: NodeIndex, open: &OpenTransaction) -> CommitResponse {
         let Ok(response) = self.send_transaction_request(node, "/db/transaction/commit", "", Some(open)) else {
-            return Outcome::Unknown;
+            return CommitResponse::Unknown;
         };
         let tree: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         if let Some(index) = tree.get("raft_index").and_then(Value::as_u64) {
-            return Outcome::Acknowledged { index, value: None };
+            return CommitResponse::Committed { index };
         }
         match tree.get("code").and_then(Value::as_str) {
             Some("transaction_conflict") => {
                 self.round.suite.counts.add("transaction conflicts");
-                Outcome::Rejected
+                CommitResponse::Conflict
             }
-            Some("transaction_aborted") => Outcome::Rejected,
-            Some(_) | None => Outcome::Unknown,
+            Some("transaction_aborted") => CommitResponse::Aborted,
+            Some(_) | None => CommitResponse::Unknown,
         }
     }
 
