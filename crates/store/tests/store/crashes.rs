@@ -235,7 +235,7 @@ async fn append_uncommitted_entry(fixture: &SingleNode, term: u64) {
     let disk = raft_log::FsDisk::new(fixture.path("log")).expect("a log directory");
     let options = raft_log::LogOptions {
         salt: fixture.id.0,
-        ..log::LogOptions::default()
+        ..raft_log::LogOptions::default()
     };
     let (log, flusher) = raft_log::open(Arc::new(disk), options).expect("a valid log");
     let flush_thread = flusher.spawn();

@@ -40,7 +40,7 @@ fn fewer_entries_are_retained_when_they_are_large() {
         purged: at(1000),
         last: at(21_000),
         disk_bytes,
-        ..log::LogStatus::default()
+        ..raft_log::LogStatus::default()
     };
     assert_eq!(trailing_entry_count(&config, &log(TRAILING_BYTES_MAX)), 10_240);
     assert_eq!(
