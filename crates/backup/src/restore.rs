@@ -9,10 +9,11 @@
 //!
 //! Invariants:
 //! * A database that has ever been written to is never replaced.
-//! * This node rejects writes until the load is complete, because they would be lost ([`Service::set_restoring`]).
+//! * This node rejects writes until the load is complete, because they would be lost ([`Node::set_restoring`]).
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
 //! * If a backup may exist but was not restored, the cluster does not overwrite it until an operator allows that.
+//!   Only the log entry that completes a restore resumes automatic backups.
 
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Seek, Write};
@@ -195,7 +196,7 @@ impl Restore {
                 last_logged = message;
             }
         }
-        service.set_restoring(false);
+        node.set_restoring(false);
         Ok(())
     }
 
@@ -226,15 +227,13 @@ impl Restore {
                 Err(error) => return Err(AttemptError::Transient(error)),
             },
             InitialDatabase::Empty => {
-                set_auto_backups(node, false).await?;
+                suspend_auto_backups(node).await?;
                 warn!("{BACKUPS_DISABLED_MESSAGE}");
                 let shared_status = service.auto_backup();
                 shared_status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
                 return Ok(());
             }
         };
-        // A previous leader may have disabled automatic backups because its download failed.
-        set_auto_backups(node, true).await?;
         let started = Instant::now();
         let bytes = load_through_log(file, node).await?;
         info!(
@@ -246,12 +245,12 @@ impl Restore {
     }
 }
 
-/// Enables or disables automatic backups for the cluster. Does nothing if the setting already matches.
-async fn set_auto_backups(node: &Node, enabled: bool) -> Result<(), store::Error> {
+/// Disables automatic backups for the cluster, unless they are already disabled.
+async fn suspend_auto_backups(node: &Node) -> Result<(), store::Error> {
     let settings = node.cluster_settings().await?;
-    if settings.is_none_or(|settings| !settings.auto_backups_off) != enabled {
+    if settings.is_none_or(|settings| !settings.auto_backups_off) {
         let change = SettingsChange {
-            auto_backups: Some(enabled),
+            auto_backups: Some(false),
             ..SettingsChange::default()
         };
         node.change_settings(change, LOG_ENTRY_TIMEOUT).await?;

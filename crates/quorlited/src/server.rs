@@ -731,7 +731,7 @@ impl BackupConfigs {
             }
             None => Restore::fetch(config, dir, node, service).await?,
         };
-        service.set_restoring(restore.is_some());
+        node.set_restoring(restore.is_some());
         Ok(restore)
     }
 

@@ -20,7 +20,9 @@ impl Service {
         };
         authorize(caller, permission)?;
         check_request(caller, &sql)?;
-        self.check_not_restoring()?;
+        if self.is_restoring() {
+            return Err(store::Error::Restoring.into());
+        }
         let node = &self.backend()?.node;
         let execution_time_max = sql.execution_time_max(node);
         let request = WriteRequest {

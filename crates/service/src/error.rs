@@ -204,7 +204,7 @@ impl From<store::Error> for Error {
             E::NotLeader { .. } => return FailureKind::NoLeader.into(),
             E::NotOpen => FailureKind::NotOpen,
             E::NotReady => FailureKind::NotReady,
-            E::Overloaded(_) | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,
+            E::Overloaded(_) | E::Restoring | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,
             E::DiskFull { .. } | E::ApplyPaused(_) => FailureKind::DiskFull,
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,

@@ -32,7 +32,7 @@ pub mod transfer;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -114,8 +114,6 @@ pub(crate) struct ServiceInner {
     pub cdc: CdcStatus,
     pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
     pub transactions: Transactions,
-    /// Whether a restore from backup is pending; see [`Service::set_restoring`].
-    is_restoring: AtomicBool,
     cluster_search: ClusterSearchStatus,
     /// The write queue's receiver. It is moved to the flusher task when the store opens.
     queue_rx: Mutex<Option<mpsc::Receiver<QueuedRequest>>>,
@@ -141,7 +139,6 @@ impl Service {
             cdc: CdcStatus::default(),
             log_archive: OnceLock::new(),
             transactions: Transactions::default(),
-            is_restoring: AtomicBool::new(false),
             cluster_search: ClusterSearchStatus::default(),
             queue_rx: Mutex::new(Some(queue_rx)),
             backend: OnceLock::new(),
@@ -239,27 +236,10 @@ impl Service {
         &self.0.log_archive
     }
 
-    /// Sets whether a restore from backup is about to replace the database. During a restore, the leader rejects writes
-    /// because the restore would overwrite them.
-    pub fn set_restoring(&self, is_restoring: bool) {
-        self.0.is_restoring.store(is_restoring, Ordering::Release);
-    }
-
-    /// Returns whether this node is the leader and a restore is about to replace its database.
+    /// Returns whether this node is the leader and a restore from backup is about to replace its database.
     pub fn is_restoring(&self) -> bool {
-        self.0.is_restoring.load(Ordering::Acquire) && self.is_leader()
-    }
-
-    /// Fails with [`FailureKind::Busy`] if this node is the leader and a restore is pending, because the restore would
-    /// overwrite any write.
-    pub(crate) fn check_not_restoring(&self) -> Result<(), Error> {
-        if self.is_restoring() {
-            return Err(Error::new(
-                FailureKind::Busy,
-                "the database is being restored from a backup",
-            ));
-        }
-        Ok(())
+        let is_pending = self.backend().is_ok_and(|backend| backend.node.check_not_restoring().is_err());
+        is_pending && self.is_leader()
     }
 
     /// Returns the cluster settings as of this node's applied index. If the cluster has not stored any settings yet,

@@ -229,8 +229,9 @@ impl Service {
         } else if operation.is_transaction() {
             Box::pin(self.run_transaction_operation(backend, caller, operation)).await
         } else if backend.node.is_active_leader() {
-            if let Operation::LoadChunk(_) | Operation::Load(_) = operation {
-                self.check_not_restoring()?;
+            // The chunks of a client's load could evict the chunks of a pending restore.
+            if let Operation::LoadChunk(_) = operation {
+                backend.node.check_not_restoring()?;
             }
             Box::pin(operation.run(&backend.node, caller.timeout)).await
         } else {

@@ -190,7 +190,6 @@ impl Service {
         sql: &mut SqlRequest,
         kind: RequestKind,
     ) -> Result<OperationResponse, RouteError> {
-        self.check_not_restoring()?;
         let options = WriteOptions {
             execution_time_max: sql.execution_time_max(&backend.node),
             client_id: sql.client_id,

@@ -620,7 +620,6 @@ impl Service {
             }
             Operation::End(end) => self.rollback_locally(caller, end.token).await?,
             Operation::Commit(entry) => {
-                self.check_not_restoring()?;
                 commit_outcome_to_reply(backend.node.commit_transaction(entry.clone(), caller.timeout).await?)?
             }
             Operation::Abort(abort) => {
@@ -749,7 +748,6 @@ impl Service {
             drop(guard);
             return self.commit_owned_transaction(caller, token).await;
         };
-        self.check_not_restoring()?;
         let mut outcome = transaction
             .commit(token.commit_key(), caller.timeout)
             .await

@@ -30,6 +30,10 @@ pub enum Error {
     /// One of the node's queues is full. The request was definitely not appended.
     #[error("overloaded: {0}")]
     Overloaded(&'static str),
+    /// A restore from backup is pending, and would overwrite the write or be skipped because of it. The request was
+    /// definitely not appended.
+    #[error("the database is being restored from a backup")]
+    Restoring,
     /// The disk is nearly full. The request was definitely not appended.
     #[error("disk nearly full: {free} bytes free, but writes require at least {watermark}; free some disk space")]
     DiskFull {
@@ -186,6 +190,7 @@ impl Error {
             | Self::EnqueueTimeout
             | Self::TransferInProgress
             | Self::Overloaded(_)
+            | Self::Restoring
             | Self::DiskFull { .. }
             | Self::ApplyPaused(_)
             | Self::NotOpen

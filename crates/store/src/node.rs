@@ -88,6 +88,8 @@ pub(crate) struct Inner {
     pub write_queue: Arc<WriteQueue>,
     pub write_lock: Arc<WriteLock>,
     pub load_checks: LoadChecks,
+    /// Whether a restore from backup is pending; see [`Node::set_restoring`].
+    pub is_restoring: AtomicBool,
     /// Whether the node has become ready at least once; see [`Node::is_ready`].
     pub has_been_ready: AtomicBool,
     /// Index and term of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.

@@ -12,7 +12,7 @@ use service::operation::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{ResponseBody, Service};
 
-use super::Restore;
+use super::{Restore, suspend_auto_backups};
 use crate::Error;
 use crate::config::AutoRestore;
 
@@ -94,7 +94,7 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
             .await
             .unwrap()
             .unwrap();
-        node.service.set_restoring(true);
+        node.node.set_restoring(true);
         node.bootstrap().await;
         let caller = service::Caller::internal(TEST_TIMEOUT);
         let sql = service::SqlRequest {
@@ -155,9 +155,50 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     assert!(matches!(error, Error::Encryption { is_plaintext: true, .. }), "{error}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn suspended_backups_resume_only_when_the_restore_takes_effect() {
+    let (valid, content) = make_backup().await;
+    let mut corrupt = valid.clone();
+    corrupt[300 * 4096..][..4].fill(0xff);
+    let bucket = TestBucket::start().await;
+    let config = make_restore_config(&bucket, "");
+    let node = SingleNode::start(Service::new(test_options())).await;
+    // An earlier leader could not download the backup.
+    suspend_auto_backups(&node.node).await.unwrap();
+
+    for (bytes, is_valid) in [(corrupt, false), (valid, true)] {
+        bucket.put("main.sqlite", make_object(bytes));
+        let restore = fetch_restore(&config, &node).await.unwrap().unwrap();
+        let installed = restore.install(node.node.clone(), node.service.clone()).await;
+        assert_eq!(installed.is_ok(), is_valid, "{installed:?}");
+        assert_eq!(node.service.auto_backups_enabled().await.unwrap(), is_valid);
+    }
+    assert_eq!(content_hash(&node).await, content);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_restore_rejects_a_write_that_was_routed_before_the_election() {
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    node.node.set_restoring(true);
+    let write = node.node.stamp(
+        vec![Statement::new("CREATE TABLE early(v)")],
+        RequestKind::Execute,
+        true,
+    );
+    node.bootstrap().await;
+    let error = node.node.write(write, TEST_TIMEOUT).await.unwrap_err();
+    assert!(error.to_string().contains("being restored"), "{error}");
+    assert!(
+        node.service
+            .begin_boot(&service::Caller::internal(TEST_TIMEOUT))
+            .is_err()
+    );
+    assert!(node.node.fetch_revision().await.unwrap().is_pristine);
+}
+
 /// Runs a deferred restore on `node`, after making it the leader of an empty cluster.
 async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(), Error> {
-    node.service.set_restoring(true);
+    node.node.set_restoring(true);
     node.bootstrap().await;
     let install = Restore::deferred(config, &std::env::temp_dir()).install(node.node.clone(), node.service.clone());
     let result = tokio::time::timeout(TEST_TIMEOUT, install).await;

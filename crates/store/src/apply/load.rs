@@ -23,7 +23,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use protocol::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat, SettingsChange};
 use protocol::fault;
 use protocol::request::WriteReply;
 use sqlite::transfer::load;
@@ -308,6 +308,14 @@ impl Applier {
         // database. `adopt` copies that state to the new file, and the transaction is then rolled back.
         let reply = with_entry_index(WriteReply::default(), entry);
         self.advance_clock(load.clock_us);
+        if load.form() == LoadFormat::Restore {
+            // An earlier leader may have suspended automatic backups because it could not download the backup. Resuming
+            // them in an earlier entry would let an empty database overwrite the backup if the restore is interrupted.
+            self.apply_settings_change(&SettingsChange {
+                auto_backups: Some(true),
+                ..SettingsChange::default()
+            })?;
+        }
         self.database().writer.delete_load(load.load_id)?;
         self.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);

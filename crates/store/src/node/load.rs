@@ -66,6 +66,20 @@ impl Node {
         self.inner.environment.random.next()
     }
 
+    /// Sets whether a restore from backup is pending. Until it is cleared, this node proposes no command that writes to
+    /// the database, except for a [`LoadFormat::Restore`].
+    pub fn set_restoring(&self, is_restoring: bool) {
+        self.inner.is_restoring.store(is_restoring, Ordering::Release);
+    }
+
+    /// Fails with [`Error::Restoring`] if a restore from backup is pending.
+    pub fn check_not_restoring(&self) -> Result<(), Error> {
+        match self.inner.is_restoring.load(Ordering::Acquire) {
+            true => Err(Error::Restoring),
+            false => Ok(()),
+        }
+    }
+
     /// Stages a chunk of a load on every node (leader only). This call is idempotent. If other clients are writing, the
     /// call pauses before it returns, so that the load does not starve their writes.
     pub fn append_chunk(&self, chunk: LoadChunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
@@ -191,9 +205,11 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotLeader`] or [`Error::Membership`] unless this node is the leader of a single-node cluster.
+    /// Returns [`Error::NotLeader`] or [`Error::Membership`] unless this node is the leader of a single-node cluster,
+    /// and [`Error::Restoring`] if a restore from backup is pending.
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
+        self.check_not_restoring()?;
         let load = self.generate_load_id();
         let upload = DatabaseUpload::new(staging::staging_path(&self.inner.databases.generations_dir(), load))?;
         Ok(PendingBoot { upload, load_id: load })

@@ -105,6 +105,7 @@ impl Node {
             write_queue: Arc::new(WriteQueue::new()),
             write_lock: WriteLock::new(config.transactions),
             load_checks: LoadChecks::default(),
+            is_restoring: AtomicBool::new(false),
             has_been_ready: AtomicBool::new(false),
             snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
             committed_at_start,

@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use memory::{Reservation, Share};
 use parking_lot::Mutex;
-use protocol::entry::{Command, CommandAction};
+use protocol::entry::{Command, CommandAction, LoadFormat};
 use protocol::request::{KeyOrigin, Statement, WriteReply};
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot};
@@ -436,6 +436,9 @@ impl Node {
     async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
         let memory = self.inner.write_queue.reserve(bytes)?;
         self.inner.check_can_propose()?;
+        if conflicts_with_restore(command) {
+            self.check_not_restoring()?;
+        }
         let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
         if !is_settings && !self.inner.settings_initialized.initialized() {
             // The cluster settings must precede every other command in the log.
@@ -466,6 +469,15 @@ impl Inner {
             Some(Phase::Executed { .. }) => Error::ApplyTimeout,
         };
         state.complete(ticket, Err(error));
+    }
+}
+
+/// Returns whether `command` counts as a write to the database, after which a restore from backup is skipped.
+fn conflicts_with_restore(command: &Command) -> bool {
+    match &command.action {
+        Some(CommandAction::Write(_) | CommandAction::Transaction(_)) => true,
+        Some(CommandAction::Load(load)) => !matches!(load.form(), LoadFormat::Restore | LoadFormat::Cancel),
+        Some(_) | None => false,
     }
 }
 
