@@ -238,7 +238,9 @@ impl Service {
 
     /// Returns whether this node is the leader and a restore from backup is about to replace its database.
     pub fn is_restoring(&self) -> bool {
-        let is_pending = self.backend().is_ok_and(|backend| backend.node.check_not_restoring().is_err());
+        let is_pending = self
+            .backend()
+            .is_ok_and(|backend| backend.node.check_not_restoring().is_err());
         is_pending && self.is_leader()
     }
 

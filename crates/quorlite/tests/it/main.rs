@@ -7,9 +7,9 @@ mod command;
 mod dialogues;
 mod files;
 mod migrate;
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support/node.rs"]
 mod node;
-mod proxy;
-mod rolling_restart;
 mod rqbench;
 mod scripts;
 mod server;

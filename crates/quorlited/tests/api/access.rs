@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use hyper::Method;
 
-use crate::server::{Addresses, TestServer, send_raw_get, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, send_raw_get, temp_data_dir};
 
 #[tokio::test]
 async fn cross_origin_write_is_rejected() {

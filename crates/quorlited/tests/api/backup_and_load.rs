@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::cluster::TestCluster;
-use crate::server::{Addresses, TestServer, assert_same_content, temp_data_dir};
+use crate::support::cluster::TestCluster;
+use crate::support::server::{Addresses, TestServer, assert_same_content, temp_data_dir};
 
 /// A request that creates an ordinary table, a `WITHOUT ROWID` table, a virtual table, an index, a trigger and a view.
 /// It inserts about 5,000 rows, which take more than a megabyte.

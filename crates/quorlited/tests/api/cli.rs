@@ -5,7 +5,7 @@ use std::process::Command;
 
 use launcher::{ServerProcess, Signal, http_get, poll_until};
 
-use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 #[test]
 fn usage_errors_have_the_expected_exit_code_and_message() {

@@ -1,86 +1,9 @@
 //! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
 use hyper::Method;
-use tokio_rustls::TlsConnector;
 
-use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
-
-/// Flags that keep the first node of a [`TestCluster`] the leader. With the default timeout, a busy machine can delay
-/// heartbeats for long enough to cause an election.
-const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=10s", "-raft-commit-timeout=100ms"];
-
-/// A flag for tests that stop the leader and wait for an election. The timeout still tolerates a stall of several
-/// seconds, both before the leader is stopped and while a request waits for the next leader.
-pub const FAILOVER_FLAG: &str = "-raft-heartbeat-timeout=4s";
-
-/// Like [`FAILOVER_FLAG`], for nodes that are not part of a [`TestCluster`]. Also keeps heartbeats frequent.
-pub const FAILOVER_FLAGS: [&str; 2] = [FAILOVER_FLAG, "-raft-commit-timeout=100ms"];
-
-/// Flags for a node whose join the test expects to be rejected. A single attempt is not enough, because it may time out
-/// before the rejection arrives.
-pub const QUICK_JOIN_FLAGS: [&str; 2] = ["-join-attempts=5", "-join-interval=10ms"];
-
-pub struct TestCluster {
-    temp_dirs: Vec<tempfile::TempDir>,
-    tls: Option<TlsConnector>,
-    pub nodes: Vec<TestServer>,
-}
-
-impl TestCluster {
-    /// Starts one node as a new cluster, and joins two more to it. The first node remains the leader.
-    pub async fn form() -> Self {
-        Self::form_with(&[]).await
-    }
-
-    /// Like [`Self::form`], but passes the extra arguments `args` to every node.
-    pub async fn form_with(args: &[&str]) -> Self {
-        Self::form_with_tls(None, args).await
-    }
-
-    /// Like [`Self::form_with`], but if `tls` is `Some`, the test sends its HTTP requests to the nodes over TLS with
-    /// that connector.
-    pub async fn form_with_tls(tls: Option<TlsConnector>, args: &[&str]) -> Self {
-        let mut cluster = Self {
-            temp_dirs: Vec::new(),
-            tls,
-            nodes: Vec::new(),
-        };
-        let args = &[&STABLE_LEADER_FLAGS, args].concat()[..];
-        for name in ["n1", "n2", "n3"] {
-            let node = match cluster.nodes.first() {
-                None => cluster.spawn_node(name, args),
-                Some(first) => {
-                    let raft = first.raft.clone();
-                    cluster.spawn_node(name, &[args, &["-join", &raft]].concat())
-                }
-            };
-            node.wait_ready().await;
-            cluster.nodes.push(node);
-        }
-        cluster.nodes[0]
-            .wait_for("/status?key=store.nodes", |response| {
-                let nodes = response.json();
-                nodes
-                    .as_array()
-                    .is_some_and(|nodes| nodes.len() == 3 && nodes.iter().all(|node| node.get("catching_up").is_none()))
-            })
-            .await;
-        cluster
-    }
-
-    fn spawn_node(&mut self, name: &str, args: &[&str]) -> TestServer {
-        let (temp_dir, dir) = temp_data_dir();
-        self.temp_dirs.push(temp_dir);
-        TestServer::spawn(&dir, &Addresses::free(), &[&["-node-id", name], args].concat()).with_tls(self.tls.clone())
-    }
-}
-
-impl TestCluster {
-    /// Returns the data directory of the node at `position` in the order of creation, counting from 0.
-    pub fn dir(&self, position: usize) -> std::path::PathBuf {
-        self.temp_dirs[position].path().join("data")
-    }
-}
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
 
 async fn wait_for_leader_id(server: &TestServer) -> String {
     let response = server
@@ -264,7 +187,7 @@ async fn nodes_are_removed_on_request_and_at_shutdown() {
         .send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#)
         .await;
     assert_eq!((removed.status, removed.body.as_str()), (200, ""));
-    let names = |response: &crate::server::TestResponse| -> Vec<String> {
+    let names = |response: &crate::support::server::TestResponse| -> Vec<String> {
         response.json().as_object().unwrap().keys().cloned().collect()
     };
     cluster.nodes[0]

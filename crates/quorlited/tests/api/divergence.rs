@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::cluster::TestCluster;
-use crate::server::{Addresses, TestServer, assert_same_content};
+use crate::support::cluster::TestCluster;
+use crate::support::server::{Addresses, TestServer, assert_same_content};
 
 /// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
 const MARKER: &[u8] = b"a needle that is longer than chance";

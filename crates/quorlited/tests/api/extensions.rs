@@ -3,15 +3,14 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use zip::write::SimpleFileOptions;
 
-use crate::cluster::{QUICK_JOIN_FLAGS, TestCluster};
-use crate::headers::sqlite_header_dir;
-use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
+use crate::support::extension::compile_extension;
+use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 
@@ -143,17 +142,6 @@ int sqlite3_dice_init(sqlite3 *db, char **error, const sqlite3_api_routines *api
   sqlite3_create_function(db, "dice", 0, SQLITE_UTF8, 0, dice, 0, 0);
   return sqlite3_create_function(db, "crash", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, crash, 0, 0);
 }"#;
-
-/// Compiles `source` to `dir/name.so`.
-pub fn compile_extension(dir: &Path, name: &str, source: &str) -> PathBuf {
-    let (text, library) = (dir.join(format!(".{name}.c")), dir.join(format!("{name}.so")));
-    fs::write(&text, source).unwrap();
-    let mut command = Command::new("cc");
-    command.args(["-O2", "-fPIC", "-shared", "-I"]).arg(sqlite_header_dir());
-    let done = command.arg("-o").arg(&library).arg(&text).status().unwrap();
-    assert!(done.success());
-    library
-}
 
 /// Compiles the example from docs/guides/extensions.md, which defines the SQL function `twice()`, to `dir/twice.so`.
 fn compile_example_extension(dir: &Path) -> PathBuf {

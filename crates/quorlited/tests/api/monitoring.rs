@@ -4,7 +4,7 @@ use hyper::Method;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::server::{TestResponse, TestServer, temp_data_dir};
+use crate::support::server::{TestResponse, TestServer, temp_data_dir};
 
 /// A query that runs until it is canceled, without returning a row.
 const ENDLESS_QUERY: &str =

@@ -2,7 +2,7 @@
 
 use hyper::Method;
 
-use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
 
 const CREATE_PET_TABLE: &str = r#"["CREATE TABLE pet (id INTEGER PRIMARY KEY, nick TEXT, weight REAL, pic BLOB)"]"#;
 

@@ -2,21 +2,10 @@
 
 use tokio::net::TcpStream;
 
-use crate::cluster::{QUICK_JOIN_FLAGS, TestCluster};
-use crate::server::{Addresses, TestServer, assert_unauthenticated_peer_can_only_join, temp_data_dir};
-
-/// A users file in which any client may read and write, but only the user `node` may join the cluster.
-const USERS_JSON: &str = r#"[
-    {"username":"node","password":"s3cret","perms":["all"]},
-    {"username":"*","perms":["status","ready","query","execute"]}]"#;
-
-/// Writes [`USERS_JSON`] to a file in `temp_dir`, and returns the flags that make a node use the file and join as the
-/// user `node`.
-pub fn write_users_file(temp_dir: &tempfile::TempDir) -> [String; 4] {
-    let path = temp_dir.path().join("users.json");
-    std::fs::write(&path, USERS_JSON).unwrap();
-    ["-auth", path.to_str().unwrap(), "-join-as", "node"].map(str::to_owned)
-}
+use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
+use crate::support::server::{
+    Addresses, TestServer, assert_unauthenticated_peer_can_only_join, temp_data_dir, write_users_file,
+};
 
 #[tokio::test]
 async fn unauthenticated_peer_can_only_request_to_join() {

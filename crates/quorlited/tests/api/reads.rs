@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
 /// Number of concurrent long queries. It exceeds both the number of worker threads on a small machine and the number of
 /// idle read connections.

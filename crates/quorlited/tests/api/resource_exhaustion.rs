@@ -3,7 +3,7 @@
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::server::{TestServer, temp_data_dir};
+use crate::support::server::{TestServer, temp_data_dir};
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE)"]"#;
 const INSERT_ROWS: &str =

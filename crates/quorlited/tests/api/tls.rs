@@ -16,8 +16,9 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use crate::cluster::{TestCluster, assert_same_responses};
-use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::cluster::assert_same_responses;
+use crate::support::cluster::TestCluster;
+use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 /// A temporary directory of test certificates. [`Certificates::expand_args`] replaces each `@` in a command line with
 /// the path of this directory.

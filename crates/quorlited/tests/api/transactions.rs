@@ -4,8 +4,8 @@ use hyper::Method;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::cluster::TestCluster;
-use crate::server::{TestResponse, TestServer, temp_data_dir};
+use crate::support::cluster::TestCluster;
+use crate::support::server::{TestResponse, TestServer, temp_data_dir};
 
 const SELECT_BALANCES: &str = r#"["SELECT group_concat(balance) AS b FROM account"]"#;
 

@@ -9,9 +9,9 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use tempfile::TempDir;
 
-use crate::changes::JsonLineStream;
-use crate::cluster::QUICK_JOIN_FLAGS;
-use crate::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::cluster::QUICK_JOIN_FLAGS;
+use crate::support::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::streams::JsonLineStream;
 
 /// The test users. Any client may read a node's status, and nodes join as `ada`, `replica` or `copy`.
 const USERS_JSON: &str = r#"[

@@ -1,38 +1,12 @@
 //! Tests that WebSockets are subject to the same limits and permissions as other connections.
 
-use futures_util::{SinkExt, StreamExt};
+use futures_util::StreamExt;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::{WebSocketStream, client_async};
 
-use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::streams::{connect_websocket, open_authenticated_stream, send_and_receive};
 use crate::users::run_subcommand;
-
-pub type Socket = WebSocketStream<TcpStream>;
-
-async fn connect_websocket(server: &TestServer) -> Option<Socket> {
-    let socket = TcpStream::connect(&server.http).await.unwrap();
-    let connected = client_async(format!("ws://{}/", server.http), socket).await;
-    connected.ok().map(|(socket, _)| socket)
-}
-
-/// Sends a message and returns the response, or `None` if the server closes the socket or does not respond with JSON.
-pub async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
-    socket.send(Message::text(message.to_string())).await.ok()?;
-    let response = socket.next().await?.ok()?;
-    serde_json::from_str(response.to_text().ok()?).ok()
-}
-
-/// Opens a WebSocket, authenticates with `token`, and opens libSQL stream 1.
-pub async fn open_authenticated_stream(server: &TestServer, token: Option<&str>) -> Socket {
-    let mut socket = connect_websocket(server).await.unwrap();
-    let hello = send_and_receive(&mut socket, &json!({"type": "hello", "jwt": token})).await;
-    assert_eq!(hello.unwrap()["type"], "hello_ok");
-    let open = json!({"type": "request", "request_id": 0, "request": {"type": "open_stream", "stream_id": 1}});
-    send_and_receive(&mut socket, &open).await.unwrap();
-    socket
-}
 
 fn make_execute_message(sql: &str) -> Value {
     json!({"type": "request", "request_id": 1, "request": {"type": "execute", "stream_id": 1, "stmt": {"sql": sql}}})

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use hyper::Method;
 use serde_json::json;
 
-use crate::server::{
+use crate::support::server::{
     Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
 };
 

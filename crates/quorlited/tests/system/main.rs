@@ -1,13 +1,15 @@
 //! Tests that need more than Rust and a C compiler: Linux namespaces, cgroups, and the tools that the documentation
-//! uses. `cargo test --workspace` omits them. `.ci/run` installs the tools and runs them with `--test system`.
+//! uses. `cargo test` omits them. `.ci/run` installs the tools and runs them with `--test system`.
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
-#[path = "../api/headers.rs"]
-mod headers;
 mod hostile;
 mod mounts;
 mod pages;
-#[expect(dead_code, reason = "the `api` tests use the remaining helpers")]
-#[path = "../api/server.rs"]
-mod server;
+
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support"]
+mod support {
+    pub mod extension;
+    pub mod server;
+}

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use fake_bucket::{Object, TestBucket};
 
-use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
 /// A wrapper that runs a command in its own mount namespace, where it may mount file systems.
 const MOUNT_NAMESPACE_WRAPPER: &[&str] = &["unshare", "--user", "--map-root-user", "--mount"];

@@ -17,7 +17,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::headers;
+use crate::support::extension;
 use source::parse_blocks;
 
 /// Timeout for one page, in seconds.
@@ -144,7 +144,7 @@ fn run_shell_session(dir: &Path, script: &str) -> std::process::Output {
         .env("HOME", dir.join("home"))
         .env("PAGE", dir)
         // Lets the C compiler find SQLite's headers.
-        .env("CPATH", headers::sqlite_header_dir())
+        .env("CPATH", extension::sqlite_header_dir())
         .env("ROOT", repository_root())
         .output()
         .unwrap()

@@ -1,5 +1,5 @@
 //! Checks that the simulator detects each mutation, which disables one safeguard. These tests take several minutes, so
-//! `cargo test --workspace` omits them. Run them with `tests/run mutations`.
+//! `cargo test` omits them. Run them with `tests/run mutations`.
 
 use std::process::{Command, Output};
 

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::auto_backup::write_backup_config;
-use crate::cluster::FAILOVER_FLAGS;
-use crate::peer_authentication::write_users_file;
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::cluster::FAILOVER_FLAGS;
+use crate::support::server::write_users_file;
+use crate::support::server::{Addresses, TestServer, temp_data_dir};
 use fake_bucket::TestBucket;
 use launcher::free_port;
 use name_server::NameServer;

@@ -10,8 +10,8 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::Value;
 
 use super::oracle::{Content, Oracle, read_content};
-use crate::changes::JsonLineStream;
-use crate::server::{TEST_TIMEOUT, TestServer};
+use crate::support::server::{TEST_TIMEOUT, TestServer};
+use crate::support::streams::JsonLineStream;
 
 /// The tables that the consumer with a table filter subscribes to. The generated statements also drop, alter and rename
 /// `extra`.

@@ -8,7 +8,7 @@ use hyper::Method;
 use serde_json::Value;
 
 use crate::auto_backup::{wait_until, write_backup_config};
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, temp_data_dir};
 
 /// The backup's object name.
 const BACKUP_NAME: &str = "main.sqlite";

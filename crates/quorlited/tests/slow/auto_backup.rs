@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
 
-use crate::cluster::{FAILOVER_FLAG, TestCluster};
-use crate::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
 /// configuration's JSON object.

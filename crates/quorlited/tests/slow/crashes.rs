@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use hyper::Method;
 
-use crate::cluster::{FAILOVER_FLAG, TestCluster};
-use crate::extensions::compile_extension;
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::extension::compile_extension;
+use crate::support::server::{Addresses, TestServer, temp_data_dir};
 
 /// The C source of an extension whose `crash()` function aborts the process while a marker file exists. Deleting the
 /// file simulates fixing the bug.

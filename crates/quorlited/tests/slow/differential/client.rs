@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::generate::{Action, Effect, Statement, TRAILING_COMMENT};
 use super::{ObservedResult, Response};
-use crate::server::TestServer;
-use crate::websockets::{Socket, open_authenticated_stream, send_and_receive};
+use crate::support::server::TestServer;
+use crate::support::streams::{Socket, open_authenticated_stream, send_and_receive};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrontEnd {

@@ -2,9 +2,9 @@
 
 use std::process::{Command, Stdio};
 
-use crate::cluster::{FAILOVER_FLAG, TestCluster};
-use crate::peer_authentication::write_users_file;
-use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::server::write_users_file;
+use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 #[tokio::test]
 async fn recover_does_not_discard_an_entry_that_is_not_in_the_log() {
@@ -168,7 +168,7 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     let mut cluster = TestCluster::form_with(&["-raft-reap-node-timeout", "4s"]).await;
     drop(cluster.nodes.pop());
     let left = |count: usize| {
-        move |response: &crate::server::TestResponse| {
+        move |response: &crate::support::server::TestResponse| {
             response.json().as_array().is_some_and(|nodes| nodes.len() == count)
         }
     };
@@ -176,7 +176,7 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
     // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it
     // commits.
-    let is_counted = |response: &crate::server::TestResponse| response.json()["store"]["nodes_reaped_ok"] == 1;
+    let is_counted = |response: &crate::support::server::TestResponse| response.json()["store"]["nodes_reaped_ok"] == 1;
     tokio::select! {
         _ = cluster.nodes[0].wait_for("/debug/vars?key=store", is_counted) => {}
         _ = cluster.nodes[1].wait_for("/debug/vars?key=store", is_counted) => {}

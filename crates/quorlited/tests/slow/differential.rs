@@ -29,8 +29,8 @@ use self::client::{Client, FRONT_ENDS};
 use self::consumer::Consumers;
 use self::generate::{Action, Constraints, Generator, SCHEMA, Statement};
 use self::oracle::Oracle;
-use crate::cluster::TestCluster;
-use crate::server::{TestServer, temp_data_dir};
+use crate::support::cluster::TestCluster;
+use crate::support::server::{TestServer, temp_data_dir};
 
 const SEEDS_DEFAULT: Range<u64> = 0..10;
 const STEPS_PER_SEED: usize = 150;

@@ -13,8 +13,9 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::{FAILOVER_FLAG, TestCluster};
-use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
+use crate::support::streams::JsonLineStream;
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
 
@@ -263,58 +264,6 @@ async fn new_leader_delivers_pending_changes() {
         node.wait_for("/status?key=cdc.highwater_mark", is_last).await;
     }
     assert_eq!(delivered_indexes(&sink), indexes);
-}
-
-/// Reads a stream of JSON lines.
-pub struct JsonLineStream {
-    body: Incoming,
-    rest: Vec<u8>,
-    has_begun: bool,
-}
-
-impl JsonLineStream {
-    pub async fn open(server: &TestServer, target: &str) -> Self {
-        let socket = TcpStream::connect(&server.http).await.unwrap();
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(socket))
-            .await
-            .unwrap();
-        tokio::spawn(connection);
-        let request = Request::get(target)
-            .header("host", &server.http)
-            .body(Empty::<Bytes>::new());
-        let response = sender.send_request(request.unwrap()).await.unwrap();
-        assert_eq!(response.status(), 200, "{target}");
-        // Keep the sender alive, because dropping it closes the connection.
-        tokio::spawn(async move {
-            std::future::pending::<()>().await;
-            drop(sender);
-        });
-        Self {
-            body: response.into_body(),
-            rest: Vec::new(),
-            has_begun: false,
-        }
-    }
-
-    /// Returns the next message. Skips all heartbeats except a change feed's first, because they depend on timing.
-    pub async fn next(&mut self) -> Value {
-        let deadline = tokio::time::Instant::now() + 4 * TEST_TIMEOUT;
-        loop {
-            if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = self.rest.drain(..=end).collect();
-                if line.len() > 1 {
-                    let message: Value = serde_json::from_slice(&line).unwrap();
-                    if !std::mem::replace(&mut self.has_begun, true) || message.get("through").is_none() {
-                        return message;
-                    }
-                }
-                continue;
-            }
-            let frame = tokio::time::timeout_at(deadline, self.body.frame()).await.unwrap();
-            let frame = frame.unwrap().unwrap();
-            self.rest.extend_from_slice(&frame.into_data().unwrap());
-        }
-    }
 }
 
 #[tokio::test]

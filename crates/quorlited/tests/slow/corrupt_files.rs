@@ -1,7 +1,7 @@
 //! Tests that a server survives the import of corrupt SQLite files. The server may either reject or accept each file,
 //! but must not crash.
 //!
-//! To try more files than CI does, run `HOSTILE_FILES=500 HOSTILE_SEED=7 cargo test -p quorlited --test api hostile`.
+//! To try more files than CI does, run `HOSTILE_FILES=500 HOSTILE_SEED=7 cargo test -p quorlited --test slow hostile`.
 
 use std::path::{Path, PathBuf};
 
@@ -9,8 +9,8 @@ use bytes::Bytes;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::cluster::TestCluster;
-use crate::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::cluster::TestCluster;
+use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Number of files to try if `HOSTILE_FILES` is not set.
 const DEFAULT_FILE_COUNT: u64 = 24;

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
 
-use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
 const MB: usize = 1 << 20;
 
@@ -52,7 +52,8 @@ fn read_status(stream: &mut TcpStream) -> u16 {
 
 async fn wait_for_memory_usage(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
     let target = format!("/status?key=memory.shares.{share}.used");
-    let is_expected = |response: &crate::server::TestResponse| predicate(response.body.trim().parse().unwrap());
+    let is_expected =
+        |response: &crate::support::server::TestResponse| predicate(response.body.trim().parse().unwrap());
     server.wait_for(&target, is_expected).await;
 }
 

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use hyper::Method;
 
-use crate::cluster::{FAILOVER_FLAG, TestCluster};
-use crate::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
+use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration that stores the log archive in a local directory, and returns its path. `extra_fields`
 /// is inserted into the configuration's JSON object.

@@ -1,4 +1,4 @@
-//! Locates SQLite's C header files, for tests that compile an extension.
+//! Compiles SQLite extensions for tests.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -25,4 +25,15 @@ pub fn sqlite_header_dir() -> PathBuf {
     let sqlite = packages.find(|package| package["name"] == "libsqlite3-sys").unwrap();
     let manifest = Path::new(sqlite["manifest_path"].as_str().unwrap());
     manifest.with_file_name("sqlite3")
+}
+
+/// Compiles `source` to `dir/name.so`.
+pub fn compile_extension(dir: &Path, name: &str, source: &str) -> PathBuf {
+    let (text, library) = (dir.join(format!(".{name}.c")), dir.join(format!("{name}.so")));
+    std::fs::write(&text, source).unwrap();
+    let mut command = Command::new("cc");
+    command.args(["-O2", "-fPIC", "-shared", "-I"]).arg(sqlite_header_dir());
+    let done = command.arg("-o").arg(&library).arg(&text).status().unwrap();
+    assert!(done.success());
+    library
 }

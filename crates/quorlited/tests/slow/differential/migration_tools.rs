@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::oracle::Oracle;
 use super::{assert_same_content, shell_command};
-use crate::server::{TestServer, temp_data_dir};
+use crate::support::server::{TestServer, temp_data_dir};
 
 const ROWS: &str = "INSERT INTO users VALUES(7, 'ada'), (8, 'bob'); INSERT INTO posts VALUES(1, 7, 'a'), (2, 8, 'b');";
 

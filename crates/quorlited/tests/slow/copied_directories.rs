@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::auto_backup::wait_until;
-use crate::cluster::FAILOVER_FLAGS;
-use crate::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::cluster::FAILOVER_FLAGS;
+use crate::support::server::{Addresses, TestServer, temp_data_dir};
 
 /// How long the leader waits for a member to respond before it lets a joining node replace that member.
 const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
