@@ -193,9 +193,9 @@ async fn follower_behind_purged_log_receives_snapshot() {
     cluster.assert_converged(index).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn cluster_fails_over_when_leader_stops() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     wait_for("a leader with quorum contact", || leader.expects_leader().then_some(())).await;

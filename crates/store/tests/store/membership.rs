@@ -86,9 +86,9 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
 }
 
 /// A leader that has lost its quorum cannot know whether another leader has removed the member in the meantime.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let peer = cluster.follower().await.peer().clone();
     cluster.stop_a_follower(&leader).await;

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 
-use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open, query, reopen, wait_for};
+use store::environment::Runner;
+
+use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open_with_runner, query, reopen, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
@@ -35,9 +37,9 @@ async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     assert!(confirmed, "no heartbeat was acknowledged");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn unreachable_peer_does_not_block_log_purge() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let lost = cluster
@@ -128,9 +130,9 @@ async fn shutdown_closes_peer_streams() {
     cluster.assert_converged(index).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn requests_fail_instead_of_hanging_without_quorum() {
-    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for node in cluster.nodes.iter().filter(|node| node.peer() != leader.peer()) {
@@ -138,7 +140,7 @@ async fn requests_fail_instead_of_hanging_without_quorum() {
         node.shutdown().await;
     }
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let joiner = open(config(dir.path(), "d", true), &cluster.network)
+    let joiner = open_with_runner(Runner::Inline, config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
     let added = tokio::time::timeout(TIMEOUT, leader.add_member(joiner.peer().clone(), true)).await;

@@ -157,7 +157,7 @@ pub async fn open(config: Config, network: &Arc<TestNetwork>) -> Result<Node, Er
     open_with_runner(Runner::Threads, config, network).await
 }
 
-async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
     // Every node gets a unique seed, including after a restart.
     static OPENED: AtomicU64 = AtomicU64::new(1);
     let seed = OPENED.fetch_add(1, Ordering::Relaxed) << 32 | u64::from(std::process::id());

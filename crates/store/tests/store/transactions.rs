@@ -39,7 +39,10 @@ async fn run_ok(transaction: &mut InteractiveTransaction, sql: &str) {
 }
 
 async fn form_cluster_with_stock_table() -> (Cluster, Node) {
-    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    create_stock_table(Cluster::form(&["a", "b", "c"]).await).await
+}
+
+async fn create_stock_table(cluster: Cluster) -> (Cluster, Node) {
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
     execute_ok(&leader, &["INSERT INTO stock VALUES(1, 5)"]).await;
@@ -144,9 +147,9 @@ async fn read_only_transaction_rejects_writes_but_can_commit() {
     assert_eq!(read_stock(&leader).await, ["5"]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn idle_transaction_loses_the_write_lock_to_a_waiting_write() {
-    let (_cluster, leader) = form_cluster_with_stock_table().await;
+    let (_cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
     let mut idle = begin_transaction(&leader, TransactionMode::Write).await;
     run_ok(&mut idle, "SELECT n FROM stock").await;
     let late = tokio::time::timeout(
@@ -246,10 +249,10 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
     assert!(leader.active_writes().is_empty());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
     for is_commit in [true, false] {
-        let (mut cluster, leader) = form_cluster_with_stock_table().await;
+        let (mut cluster, leader) = create_stock_table(Cluster::form_inline(&["a", "b", "c"]).await).await;
         let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
         cluster.stop_a_follower(&leader).await;
         cluster.stop_a_follower(&leader).await;

@@ -151,7 +151,7 @@ impl Fixture {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn log_and_state_machine_pass_openrafts_suite() {
     Suite::test_all(FixtureBuilder).await.expect("openraft's storage suite");
 }
