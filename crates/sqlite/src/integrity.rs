@@ -205,7 +205,7 @@ fn is_virtual_table_problem(problem: &str) -> bool {
 /// current definition, or an older SQLite version rounded the value differently.
 ///
 /// Source: the messages in SQLite's `pragma.c`.
-fn is_value_problem(problem: &str) -> bool {
+pub(crate) fn is_value_problem(problem: &str) -> bool {
     let is_type_mismatch = problem.starts_with("non-") && problem.contains(" value in ");
     let prefixes = [
         "NULL value in ",

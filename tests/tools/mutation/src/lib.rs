@@ -40,6 +40,9 @@ pub enum Mutation {
     ReadWithoutIndex,
     /// A read reuses the previous read's SQLite transaction, and can therefore see stale data (invariant D8).
     OldTransaction,
+    /// ALTER COLUMN does not check that the table's keys stay the same, so it can erase a column's values (invariant
+    /// D13).
+    NoStructureCheck,
     /// A request that fails partway keeps its earlier changes (invariant D4).
     NoSavepoint,
     /// A deferred foreign key violation is not detected at the end of its own request. It is detected only when the
@@ -101,6 +104,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("lose-vote", Mutation::LoseVote),
     ("read-without-index", Mutation::ReadWithoutIndex),
     ("old-transaction", Mutation::OldTransaction),
+    ("no-structure-check", Mutation::NoStructureCheck),
     ("no-savepoint", Mutation::NoSavepoint),
     ("deferred-foreign-key", Mutation::DeferredForeignKey),
     ("ignore-failed-flush", Mutation::IgnoreFailedFlush),

@@ -445,6 +445,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::ReadWithoutIndex
         | Mutation::OldTransaction
         | Mutation::NoSavepoint
+        | Mutation::NoStructureCheck
         | Mutation::DeferredForeignKey
         | Mutation::OwnForeignKeys
         | Mutation::OwnExtensions
