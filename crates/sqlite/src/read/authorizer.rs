@@ -331,6 +331,12 @@ impl ReadAuthorizer {
         });
         let state = self.state.lock();
         match prepared {
+            // SQLite reports few of the tables that a write uses as reads. Its bytecode, which EXPLAIN would show,
+            // contains their defaults, constraints and triggers.
+            Ok((Some(mut statement), _)) if self.tables.get().is_some() && !statement.is_readonly() => {
+                statement.exclude_from_cache();
+                Err(PrepareError::Denied(DenyReason::Write))
+            }
             Ok((mut statement, tail)) => {
                 if state.has_pragma || state.has_application_table || state.uses_settings {
                     // Do not cache these statements, because a cached statement is not prepared or authorized again. A
@@ -492,11 +498,12 @@ impl AuthorizerState {
     ///
     /// To read a view, its underlying tables must be listed too. The authorizer cannot safely exempt reads through a
     /// view: SQLite identifies the view only by name, and a query could give a subquery the same name. PRAGMAs are
-    /// denied because they can report on any table.
+    /// denied because they can report on any table. So is `sqlite_stat4`, which contains keys from every index.
     fn authorize_restricted(&mut self, tables: &[String], action: &AuthAction<'_>) -> Authorization {
         match action {
             AuthAction::Read { table_name, .. }
-                if !tables.iter().any(|table| table.eq_ignore_ascii_case(table_name)) =>
+                if table_name.eq_ignore_ascii_case("sqlite_stat4")
+                    || !tables.iter().any(|table| table.eq_ignore_ascii_case(table_name)) =>
             {
                 self.deny(DenyReason::Table((*table_name).to_owned()))
             }

@@ -115,7 +115,11 @@ fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Resul
             return Err(RESERVED_NAME_MESSAGE);
         }
         context.add_flags(flags);
-        return Ok(Authorization::Allow);
+        return Ok(match request.action {
+            // ANALYZE copies index keys to `sqlite_stat4`, which needs no `run` permission.
+            AuthAction::Analyze { table_name } if identifier::is_application_table(table_name) => Authorization::Ignore,
+            _ => Authorization::Allow,
+        });
     }
     match request.action {
         AuthAction::Insert { table_name }

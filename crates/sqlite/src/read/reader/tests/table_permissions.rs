@@ -201,3 +201,41 @@ fn forbidden_table_cannot_be_read_indirectly() {
         }
     }
 }
+
+#[test]
+fn explain_and_statistics_reveal_nothing_about_unlisted_tables() {
+    let fixture = Fixture::new();
+    let setup = "CREATE TABLE staff(name UNIQUE, pin DEFAULT 'hidden' CHECK(pin <> 'hidden check'));
+         INSERT INTO staff VALUES('hidden key', 1);
+         CREATE TRIGGER g AFTER INSERT ON staff BEGIN SELECT 'hidden trigger'; END;
+         CREATE TABLE toy(name); CREATE TRIGGER h AFTER INSERT ON toy BEGIN INSERT INTO staff(name) VALUES(1); END;
+         ANALYZE";
+    fixture.writer.execute_batch(setup).unwrap();
+    let options = QueryOptions {
+        tables: Some(["toy", "sqlite_stat4"].map(String::from).into()),
+        ..QueryOptions::default()
+    };
+    let query = |sql: &str| run_query(&mut fixture.open_reader(), &[Statement::new(sql)], &options);
+    for sql in [
+        "EXPLAIN INSERT INTO staff(name) VALUES(1)",
+        "EXPLAIN QUERY PLAN INSERT INTO staff(name) VALUES(1)",
+        "EXPLAIN INSERT INTO toy VALUES(1)",
+        "EXPLAIN UPDATE staff SET pin = 1",
+        "EXPLAIN DELETE FROM staff",
+        "EXPLAIN REINDEX",
+        "EXPLAIN ANALYZE",
+        "SELECT 1; EXPLAIN INSERT INTO staff(name) VALUES(1)",
+        "EXPLAIN SELECT 1 FROM (SELECT 1 AS pin) JOIN staff USING(pin)",
+        "SELECT CAST(sample AS TEXT) FROM sqlite_stat4",
+        "SELECT 1 FROM (SELECT x'00' AS sample) JOIN sqlite_stat4 USING(sample)",
+    ] {
+        let lines = query(sql);
+        assert!(
+            matches!(&lines[..], [error] if error.starts_with('!')),
+            "{sql}: {lines:?}"
+        );
+    }
+    for sql in ["EXPLAIN SELECT * FROM toy", "EXPLAIN QUERY PLAN SELECT * FROM toy"] {
+        assert!(!query(sql).iter().any(|line| line.starts_with('!')), "{sql}");
+    }
+}

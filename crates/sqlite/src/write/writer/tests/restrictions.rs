@@ -478,6 +478,26 @@ fn internal_table_names_are_reserved() {
 }
 
 #[test]
+fn analyze_copies_no_keys_of_protected_tables() {
+    let mut db = Fixture::new();
+    let create =
+        "CREATE TABLE quorlite_run_file(path TEXT PRIMARY KEY); INSERT INTO quorlite_run_file VALUES('secret')";
+    db.apply(&WriteRequest {
+        application_tables: true,
+        ..make_write_request(RequestKind::Execute, false, &[create])
+    });
+    db.execute("CREATE TABLE t(a TEXT PRIMARY KEY); INSERT INTO t VALUES('a')");
+    for sql in [
+        "ANALYZE",
+        "ANALYZE quorlite_run_file",
+        "ANALYZE sqlite_autoindex_quorlite_run_file_1",
+    ] {
+        assert!(!db.execute(sql).starts_with('!'), "{sql}");
+        assert_eq!(db.request("SELECT DISTINCT tbl FROM sqlite_stat4"), "[tbl: t]", "{sql}");
+    }
+}
+
+#[test]
 fn join_using_in_a_write_cannot_read_protected_tables() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(n); CREATE TABLE fires(n)");
