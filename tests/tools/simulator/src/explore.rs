@@ -81,6 +81,7 @@ const EXPECTED_ORACLE_EVENTS: &[&str] = &[
     "acknowledged",
     "multi-entry batches",
     "blackout",
+    "columns altered",
     "contents compared",
     "failed statements",
     "kill",

@@ -17,7 +17,9 @@
 //!   sent.
 //! * It shares only SQLite and the clock VFS with production code. It does not use the production code that executes
 //!   writes, applies log entries or computes the content hash.
+//! * The content includes the result of `integrity_check`, because plain SQL can leave an index stale.
 
+mod alterations;
 mod changes;
 pub mod client;
 mod compare;

@@ -65,7 +65,8 @@ impl OracleClient {
     pub async fn run(mut self) {
         while self.world.is_fault_phase() {
             if self.rng.one_in(15) {
-                self.sample_random_node();
+                let machine = self.rng.index(self.world.machines.len());
+                self.sample_node(machine);
             } else {
                 if self.disable_foreign_keys_at == Some(self.sequence + 1) {
                     self.disable_foreign_keys().await;
@@ -89,6 +90,9 @@ impl OracleClient {
                 continue;
             };
             self.record_reply(&request, reply);
+        }
+        if request.kinds.iter().any(|kind| kind.starts_with("alter")) {
+            self.sample_node(self.leader_hint);
         }
         if key.is_some() {
             self.world.counts.add("requests with a key");
@@ -206,9 +210,8 @@ impl OracleClient {
         }
     }
 
-    /// Records the full content of a random node's database, for the later comparison with plain SQLite.
-    fn sample_random_node(&mut self) {
-        let machine = self.rng.index(self.world.machines.len());
+    /// Records the full content of a node's database, for the later comparison with plain SQLite.
+    fn sample_node(&self, machine: MachineId) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };

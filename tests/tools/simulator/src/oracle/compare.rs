@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::request::{OutcomeKind, WriteReply, WriteRequest};
 
 use crate::counts::EventCounts;
-use crate::oracle::contents::{self, DatabaseContents};
+use crate::oracle::contents;
 use crate::oracle::record::{ReceivedReply, Recording};
 use crate::oracle::reference::{EntryResult, REJECTED_PLACEHOLDER, ReferenceDatabase};
 use crate::oracle::shrink;
@@ -17,7 +17,14 @@ pub fn check_recording(recording: &Recording, foreign_keys: bool, counts: &Event
         return vec![contradiction.clone()];
     }
     let mut writes = Vec::new();
+    // A standalone applier cannot follow a change of the foreign key setting.
+    let keeps_settings = recording.entries.values().all(|entry| entry.foreign_keys.is_none());
     match replay_and_compare(recording, foreign_keys, &mut writes, counts) {
+        // The samples cover only some entries, so also compare the content after every request, without a cluster.
+        Ok(()) if keeps_settings && shrink::find_mismatch(&writes, foreign_keys, 1).is_some() => vec![format!(
+            "a standalone applier differs from plain SQLite\n{}",
+            shrink::shrink_and_format_report(&writes, foreign_keys)
+        )],
         Ok(()) => shrink::check_batch_independence(&writes, foreign_keys)
             .into_iter()
             .collect(),
@@ -50,18 +57,27 @@ fn replay_and_compare(
             reference.set_foreign_keys(on);
         }
         if let Some(write) = &entry.write {
-            let result = reference.run(write);
-            if let EntryResult::Executed(reply) = result {
-                writes.push(write.clone());
-                for received in replies.get(&index).into_iter().flatten() {
-                    counts.add("replies compared");
-                    compare_reply(index, write, received, &reply)?;
+            match reference.run(write) {
+                EntryResult::Duplicate => {}
+                EntryResult::AlterColumn => {
+                    writes.push(write.clone());
+                    if !entry.has_error {
+                        counts.add("columns altered");
+                        reference.alter_column(write)?;
+                    }
+                }
+                EntryResult::Executed(reply) => {
+                    writes.push(write.clone());
+                    for received in replies.get(&index).into_iter().flatten() {
+                        counts.add("replies compared");
+                        compare_reply(index, write, received, &reply)?;
+                    }
                 }
             }
         }
         for sample in recording.samples.iter().filter(|sample| sample.index == index) {
             counts.add("contents compared");
-            let expected = DatabaseContents::read(&mut |sql| reference.query(sql))?;
+            let expected = reference.read_contents()?;
             if let Some(difference) = sample.contents.describe_difference(&expected) {
                 return Err(format!(
                     "{} at entry {index} differs from plain SQLite: {difference}",

@@ -1,5 +1,5 @@
-//! Reads a database's full content through SQL: its schema, its settings, and the rows of every table, including the
-//! shadow tables in which virtual tables store their data.
+//! Reads a database's full content through SQL: its schema, its settings, the result of `integrity_check`, and the
+//! rows of every table, including the shadow tables in which virtual tables store their data.
 //!
 //! The same plain SELECTs run on the reference database and on a node, so the comparison does not depend on Quorlite's
 //! content hash being correct.
@@ -17,6 +17,10 @@ const SCHEMA_SQL: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema WH
                       AND tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY type, name";
 const LIST_TABLES_SQL: &str = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'shadow', 'virtual') \
                       AND name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' AND name NOT IN ('sqlite_schema') ORDER BY name";
+/// Checks each table separately and sorts the problems, because SQLite's order of tables depends on their number.
+const INTEGRITY_SQL: &str = "SELECT t.name, c.* FROM pragma_table_list AS t, pragma_integrity_check(t.name) AS c \
+     WHERE t.schema = 'main' AND t.type = 'table' AND t.name NOT LIKE 'sqlite%' AND c.integrity_check <> 'ok' \
+     ORDER BY 1, 2";
 const SETTINGS_PRAGMAS: &[&str] = &["PRAGMA user_version", "PRAGMA application_id"];
 
 impl DatabaseContents {
@@ -42,6 +46,7 @@ impl DatabaseContents {
             };
             contents.add_query_result(query, &sql)?;
         }
+        contents.add_query_result(query, INTEGRITY_SQL)?;
         Ok(contents)
     }
 

@@ -1,4 +1,4 @@
-//! Generates random DDL that creates, alters and drops tables, indexes, triggers and views.
+//! Generates random DDL that creates and drops tables, indexes, triggers and views.
 
 use protocol::request::Statement;
 
@@ -11,7 +11,7 @@ const TRIGGERS_MAX: usize = 7;
 const INDEXES_MAX: usize = 8;
 
 impl Grammar {
-    /// Generates a CREATE, ALTER or DROP. May update `is_atomic`, the atomicity of the request, if it generates several
+    /// Generates a CREATE or DROP. May update `is_atomic`, the atomicity of the request, if it generates several
     /// statements.
     pub(super) fn generate_ddl(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
         let ordinary = self.model.count_tables(|table| table.is_ordinary());
@@ -23,7 +23,7 @@ impl Grammar {
         }
         match self
             .rng
-            .weighted(&[(4, 0), (4, 1), (5, 2), (2, 3), (2, 4), (2, 5), (3, 6), (2, 7)])
+            .weighted(&[(4, 0), (4, 1), (5, 2), (2, 3), (2, 4), (2, 5), (1, 6), (2, 7)])
         {
             0 => vec![self.create_table()],
             1 => vec![self.create_index()],
@@ -32,14 +32,14 @@ impl Grammar {
             4 if self.has_virtual_tables => vec![self.create_fts_table()],
             5 if self.has_virtual_tables => vec![self.create_rtree_table()],
             4 | 5 => vec![self.create_table()],
-            6 => vec![self.alter_table()],
+            6 => vec![self.create_table_as()],
             _ => vec![self.drop_table_or_index()],
         }
     }
 
-    fn create_table(&mut self) -> Statement {
+    pub(super) fn create_table(&mut self) -> Statement {
         self.record_kind("create table");
-        let name = self.model.new_name("t");
+        let name = self.model.new_quoted_name(&mut self.rng, "t");
         let shape = *self.rng.pick(&[
             TableKind::Rowid,
             TableKind::Rowid,
@@ -49,9 +49,11 @@ impl Grammar {
         ]);
         let mut columns = Vec::new();
         let mut parts = Vec::new();
+        let mut constraints = Vec::new();
         if matches!(shape, TableKind::Rowid | TableKind::Strict) {
-            let auto = if self.rng.one_in(3) { " AUTOINCREMENT" } else { "" };
-            parts.push(format!("id INTEGER PRIMARY KEY{auto}"));
+            let id = *self.rng.pick(&["PRIMARY KEY", "PRIMARY KEY AUTOINCREMENT", "NOT NULL"]);
+            parts.push(format!("id INTEGER {id}"));
+            constraints.extend((id == "NOT NULL").then(|| "PRIMARY KEY(id)".to_owned()));
             columns.push(make_column("id", ColumnType::Integer));
         }
         for position in 0..self.rng.between(2, 5) {
@@ -63,24 +65,22 @@ impl Grammar {
                 ColumnType::Blob,
                 ColumnType::Any,
             ]);
-            let name = self.model.new_name("c");
+            let name = self.model.new_quoted_name(&mut self.rng, "c");
             let is_key = shape == TableKind::WithoutRowid && position < 2;
             parts.push(self.column_definition(&name, kind, shape, is_key));
             columns.push(make_column(&name, kind));
         }
+        if self.rng.one_in(3) {
+            constraints.push(self.table_constraint(&columns));
+        }
         let parent = self.add_foreign_key(shape, &mut parts, &mut columns);
         if self.rng.one_in(2) {
-            self.record_kind("generated column");
-            let name = self.model.new_name("g");
-            let of = columns.last().map_or("1".to_owned(), |column| column.name.clone());
-            let kind = if shape == TableKind::Strict { "TEXT" } else { "" };
             let how = *self.rng.pick(&["STORED", "VIRTUAL"]);
-            parts.push(format!("{name} {kind} AS (typeof({of}) || length({of})) {how}"));
-            columns.push(ColumnModel {
-                is_generated: true,
-                ..make_column(&name, ColumnType::Text)
-            });
+            let (definition, column) = self.generated_column(shape, &columns, how);
+            parts.push(definition);
+            columns.push(column);
         }
+        parts.append(&mut constraints);
         let tail = match shape {
             TableKind::WithoutRowid => {
                 self.record_kind("without rowid");
@@ -103,7 +103,66 @@ impl Grammar {
         Statement::new(sql)
     }
 
-    fn column_definition(&mut self, name: &str, kind: ColumnType, shape: TableKind, is_key: bool) -> String {
+    /// Generates a CREATE TABLE … AS that copies the first rows of another table.
+    fn create_table_as(&mut self) -> Statement {
+        let Some(source) = self.model.pick_table(&mut self.rng, |table| table.is_ordinary()) else {
+            return self.create_table();
+        };
+        self.record_kind("create table as");
+        let name = self.model.new_quoted_name(&mut self.rng, "t");
+        let (mut columns, mut results) = (Vec::new(), Vec::new());
+        for _ in 0..3 {
+            let original = self.rng.pick(&source.columns);
+            let column = make_column(&self.model.new_name("c"), original.kind);
+            results.push(format!("{} AS {}", original.name, column.name));
+            columns.push(column);
+        }
+        let sql = format!(
+            "CREATE TABLE {name} AS SELECT {} FROM {} LIMIT 5",
+            results.join(", "),
+            source.name
+        );
+        self.add_table(TableModel {
+            name,
+            kind: TableKind::NoPrimaryKey,
+            columns,
+            parent: None,
+        });
+        Statement::new(sql)
+    }
+
+    fn table_constraint(&mut self, columns: &[ColumnModel]) -> String {
+        self.record_kind("table constraint");
+        let (one, other) = (&self.rng.pick(columns).name, &self.rng.pick(columns).name);
+        match self.rng.below(4) {
+            0 => format!("UNIQUE({one}, {other} DESC)"),
+            1 => format!("UNIQUE({one} COLLATE NOCASE, {other}) ON CONFLICT REPLACE"),
+            2 => format!("CONSTRAINT k CHECK({one} IS NOT {other} + 7)"),
+            _ => format!("CHECK({one} IS NOT '13' OR {other} < 20)"),
+        }
+    }
+
+    /// Generates a column whose value depends on the type and the collation of one of `columns`. `how` is STORED or
+    /// VIRTUAL.
+    pub(super) fn generated_column(
+        &mut self,
+        shape: TableKind,
+        columns: &[ColumnModel],
+        how: &str,
+    ) -> (String, ColumnModel) {
+        self.record_kind("generated column");
+        let name = self.model.new_name("g");
+        let of = &self.rng.pick(columns).name;
+        let kind = if shape == TableKind::Strict { "TEXT" } else { "" };
+        let definition = format!("{name} {kind} AS (typeof({of}) || length({of}) || ({of} > 9) || ({of} < 'X')) {how}");
+        let column = ColumnModel {
+            is_generated: true,
+            ..make_column(&name, ColumnType::Text)
+        };
+        (definition, column)
+    }
+
+    pub(super) fn column_definition(&mut self, name: &str, kind: ColumnType, shape: TableKind, is_key: bool) -> String {
         let declared = match (kind, shape) {
             (ColumnType::Integer, _) => "INTEGER",
             (ColumnType::Text, TableKind::Strict) => "TEXT",
@@ -124,7 +183,10 @@ impl Grammar {
         match self.rng.below(16) {
             0 => definition += " UNIQUE",
             1 => definition += &format!(" CHECK({name} IS NULL OR length({name}) < 40)"),
-            2 if kind == ColumnType::Text => definition += " COLLATE NOCASE",
+            2 | 5 | 6 => {
+                self.record_kind("collation");
+                definition += *self.rng.pick(&[" COLLATE NOCASE", " COLLATE RTRIM"]);
+            }
             3 => definition += " UNIQUE ON CONFLICT REPLACE",
             4 => {
                 definition += &format!(
@@ -194,10 +256,11 @@ impl Grammar {
         let unique = if self.rng.one_in(8) { "UNIQUE " } else { "" };
         let one = self.rng.pick(&table.columns).name.clone();
         let other = self.rng.pick(&table.columns).name.clone();
-        let mut sql = format!("CREATE {unique}INDEX {name} ON {}({one}", table.name);
+        let collation = *self.rng.pick(&["", "", "", " COLLATE NOCASE"]);
+        let mut sql = format!("CREATE {unique}INDEX {name} ON {}({one}{collation}", table.name);
         if self.rng.one_in(3) {
             self.record_kind("expression index");
-            sql += &format!(", length({other}) + 1, lower({one})");
+            sql += &format!(", length({other}) + 1, lower({one}), {other} > 9");
         } else if one != other {
             sql += &format!(", {other} DESC");
         }
@@ -379,60 +442,6 @@ impl Grammar {
         Statement::new(sql)
     }
 
-    fn alter_table(&mut self) -> Statement {
-        let Some(table) = self.model.pick_table(&mut self.rng, |table| table.is_ordinary()) else {
-            return self.create_table();
-        };
-        self.record_kind("alter");
-        let last = table
-            .columns
-            .last()
-            .map(|column| column.name.clone())
-            .unwrap_or_default();
-        match self.rng.below(5) {
-            0 => {
-                let name = self.model.new_name("t");
-                for it in &mut self.model.tables {
-                    if it.name == table.name {
-                        it.name.clone_from(&name);
-                    }
-                    if it.parent.as_ref() == Some(&table.name) {
-                        it.parent = Some(name.clone());
-                    }
-                }
-                Statement::new(format!("ALTER TABLE {} RENAME TO {name}", table.name))
-            }
-            1 if last != "id" => {
-                let name = self.model.new_name(if last.starts_with('p') { "p" } else { "c" });
-                for it in self.model.tables.iter_mut().flat_map(|table| &mut table.columns) {
-                    if it.name == last {
-                        it.name.clone_from(&name);
-                    }
-                }
-                Statement::new(format!("ALTER TABLE {} RENAME COLUMN {last} TO {name}", table.name))
-            }
-            2 if table.columns.len() > 3 => {
-                let sql = format!("ALTER TABLE {} DROP COLUMN {last}", table.name);
-                if let Some(it) = self.model.tables.iter_mut().find(|it| it.name == table.name) {
-                    if last.starts_with('p') {
-                        it.parent = None;
-                    }
-                    it.columns.pop();
-                }
-                Statement::new(sql)
-            }
-            _ => {
-                let name = self.model.new_name("c");
-                let kind = if table.kind == TableKind::Strict { "INTEGER" } else { "" };
-                let default = *self.rng.pick(&["", " DEFAULT 5", " DEFAULT NULL"]);
-                if let Some(it) = self.model.tables.iter_mut().find(|it| it.name == table.name) {
-                    it.columns.push(make_column(&name, ColumnType::Integer));
-                }
-                Statement::new(format!("ALTER TABLE {} ADD COLUMN {name} {kind}{default}", table.name))
-            }
-        }
-    }
-
     fn drop_table_or_index(&mut self) -> Statement {
         self.record_kind("drop");
         let is_table = self.is_schema_full() || self.rng.one_in(3);
@@ -465,7 +474,7 @@ impl Grammar {
     }
 }
 
-fn make_column(name: &str, kind: ColumnType) -> ColumnModel {
+pub(super) fn make_column(name: &str, kind: ColumnType) -> ColumnModel {
     ColumnModel {
         name: name.to_owned(),
         kind,

@@ -1,6 +1,6 @@
 //! Generates random SQL expressions: typed values, and conditions on columns.
 
-use crate::oracle::grammar::Grammar;
+use crate::oracle::grammar::{Grammar, SchemaHazard};
 use crate::oracle::model::{ColumnModel, ColumnType};
 
 const TIME_EXPRESSIONS: &[&str] = &[
@@ -94,7 +94,7 @@ impl Grammar {
 
     /// Returns the SQL expression `total_changes()`, or a constant if the oracle cannot predict that function's value.
     pub(super) fn total_changes_expression(&self) -> &'static str {
-        if self.has_vacuum || self.foreign_keys {
+        if self.has_vacuum || self.foreign_keys || self.hazard == SchemaHazard::AlterColumn {
             "2"
         } else {
             "total_changes()"

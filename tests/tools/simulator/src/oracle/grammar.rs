@@ -1,7 +1,8 @@
 //! Generates random SQL requests against a schema that earlier requests created.
 //!
 //! ```text
-//!  request ─┬─ DDL: tables, views, indexes, triggers, FTS5, R-Tree; ALTER, DROP     definitions
+//!  request ─┬─ DDL: tables, views, indexes, triggers, FTS5, R-Tree; DROP            definitions
+//!           ├─ every form of ALTER TABLE                                             alterations
 //!           ├─ DML: INSERT, UPDATE, DELETE, upsert, RETURNING, CTEs                 changes
 //!           ├─ queries: window functions, recursion, JSON, MATCH                    queries
 //!           └─ atomic and non-atomic batches; statements that must fail             this module
@@ -25,11 +26,15 @@ const TABLE_COUNT_TARGET: std::ops::Range<usize> = 4..9;
 /// these kinds never occurs.
 pub const STATEMENT_KINDS: &[&str] = &[
     "alter",
+    "alter column",
+    "alter constraint",
     "atomic",
+    "collation",
     "conflict clause",
     "counters",
     "create index",
     "create table",
+    "create table as",
     "create trigger",
     "create view",
     "cte",
@@ -58,7 +63,9 @@ pub const STATEMENT_KINDS: &[&str] = &[
     "rtree",
     "setting",
     "multi-statement",
+    "stale index",
     "strict",
+    "table constraint",
     "transaction",
     "update",
     "upsert",
@@ -83,6 +90,17 @@ pub struct GeneratedRequest {
     pub created: Vec<String>,
 }
 
+/// The dangerous schema change that a seed uses. A seed never uses both, because the oracle rebuilds all indexes of a
+/// table when it emulates ALTER COLUMN, which would repair a stale index that Quorlite has no reason to rebuild.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SchemaHazard {
+    None,
+    /// libSQL's `ALTER COLUMN … TO`.
+    AlterColumn,
+    /// An index on a string in double quotes, which becomes stale when a column with that name is added.
+    StaleIndex,
+}
+
 /// The random SQL generator. It generates requests, and keeps a model of the schema that they create.
 pub struct Grammar {
     pub(super) rng: SeededRng,
@@ -102,6 +120,9 @@ pub struct Grammar {
     /// Whether this seed generates `changes()`. The function is left out if the seed uses virtual tables, foreign keys
     /// or VACUUM, because their internal writes alter the connection's counter.
     pub(super) uses_changes_function: bool,
+    /// With [`SchemaHazard::AlterColumn`], neither `changes()` nor `total_changes()` is generated, because the oracle's
+    /// emulation alters both.
+    pub(super) hazard: SchemaHazard,
     /// The statement kinds in the request that is being generated.
     pub(super) kinds: BTreeSet<&'static str>,
     pub(super) created: Vec<String>,
@@ -112,10 +133,19 @@ impl Grammar {
     pub fn new(mut rng: SeededRng, foreign_keys: bool) -> Grammar {
         let has_virtual_tables = rng.one_in(2);
         let has_vacuum = rng.one_in(2);
+        let hazard = rng.weighted(&[
+            (1, SchemaHazard::None),
+            (2, SchemaHazard::AlterColumn),
+            (1, SchemaHazard::StaleIndex),
+        ]);
         Grammar {
+            hazard,
             has_virtual_tables,
             has_vacuum,
-            uses_changes_function: !has_virtual_tables && !foreign_keys && !has_vacuum,
+            uses_changes_function: !has_virtual_tables
+                && !foreign_keys
+                && !has_vacuum
+                && hazard != SchemaHazard::AlterColumn,
             rng,
             foreign_keys,
             is_generating_ddl: false,
@@ -167,6 +197,7 @@ impl Grammar {
             5 => vec![self.generate_maintenance_statement()],
             6 => self.generate_failing_request(),
             7 => self.generate_child_first_inserts(&mut is_atomic),
+            9 => self.generate_alteration(),
             _ => vec![self.generate_parameterized_statement()],
         };
         GeneratedRequest {
@@ -193,6 +224,7 @@ impl Grammar {
             (4, 6),
             (4, 7),
             (6, 8),
+            (if self.hazard == SchemaHazard::None { 4 } else { 12 }, 9),
         ])
     }
 
@@ -242,7 +274,7 @@ impl Grammar {
     /// The PRAGMA never allows orphaned rows, i.e. rows that violate a foreign key, because SQLite's later handling of
     /// such rows depends on what else is in the transaction. It also never enables recursive triggers, because plain
     /// SQLite has no timeout to stop infinite recursion.
-    fn generate_setting_pragma(&mut self) -> String {
+    pub(super) fn generate_setting_pragma(&mut self) -> String {
         self.record_kind("setting");
         let on = *self.rng.pick(&["ON", "OFF"]);
         let name = *self
@@ -347,7 +379,8 @@ impl Grammar {
             }
             6 => {
                 self.record_kind("pragma");
-                Statement::new(format!("PRAGMA table_info({table})"))
+                let pragma = *self.rng.pick(&["table_info", "table_xinfo", "index_list"]);
+                Statement::new(format!("PRAGMA {pragma}({table})"))
             }
             7 => {
                 self.record_kind("pragma");

@@ -112,6 +112,17 @@ impl SchemaModel {
         format!("{prefix}{}", self.name_counter)
     }
 
+    /// Like [`Self::new_name`], but sometimes returns a name that needs its quotes, e.g. `[t(7]`. Double quotes are not
+    /// used, because SQLite would read the name of a missing column as a string.
+    pub fn new_quoted_name(&mut self, rng: &mut SeededRng, prefix: &str) -> String {
+        let name = self.new_name("");
+        match rng.below(8) {
+            0 => format!("[{prefix}({name}]"),
+            1 => format!("`{prefix},{name}`"),
+            _ => format!("{prefix}{name}"),
+        }
+    }
+
     /// Picks a random table that satisfies `predicate`.
     pub fn pick_table(&self, rng: &mut SeededRng, predicate: impl Fn(&TableModel) -> bool) -> Option<TableModel> {
         let matching: Vec<&TableModel> = self.tables.iter().filter(|table| predicate(table)).collect();
@@ -125,7 +136,7 @@ impl SchemaModel {
 
     /// Removes the table, index or trigger called `name`.
     pub fn remove_object(&mut self, name: &str) {
-        self.tables.retain(|table| table.name != name);
+        self.tables.retain(|table| unquote(&table.name) != unquote(name));
         self.indexes.retain(|index| index != name);
         self.triggers.retain(|trigger| trigger != name);
     }
@@ -134,7 +145,7 @@ impl SchemaModel {
     /// left.
     pub fn remove_column(&mut self, name: &str) {
         for table in &mut self.tables {
-            table.columns.retain(|column| column.name != name);
+            table.columns.retain(|column| unquote(&column.name) != name);
         }
         self.tables.retain(|table| table.columns.len() > 1);
     }
@@ -157,4 +168,9 @@ impl SchemaModel {
             }
         }
     }
+}
+
+/// Removes the quotes that [`SchemaModel::new_quoted_name`] adds.
+pub fn unquote(name: &str) -> &str {
+    name.trim_matches(['[', ']', '`'])
 }

@@ -45,6 +45,8 @@ pub struct AppliedEntry {
     pub term: u64,
     /// The entry's write, if any.
     pub write: Option<WriteRequest>,
+    /// Whether the write returned an error on the leader.
+    pub has_error: bool,
     /// The new foreign key setting, if the entry changes it.
     pub foreign_keys: Option<bool>,
 }
@@ -117,6 +119,7 @@ impl Recording {
             let applied = AppliedEntry {
                 term: entry.position.term,
                 write: extract_write_request(&entry.body),
+                has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
                 foreign_keys: foreign_keys_change(&entry.body),
             };
             let index = entry.position.index;

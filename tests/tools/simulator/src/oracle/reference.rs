@@ -20,7 +20,11 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Batch, Connection, Statement};
 use sqlite::values::NO_VALUES_HINT;
 
+use crate::oracle::contents::DatabaseContents;
+use crate::oracle::model::unquote;
 use crate::oracle::rng::ReferenceRng;
+
+mod alter_column;
 
 /// The placeholder error for a statement that Quorlite forbids. The comparison accepts any error message in its place,
 /// because other tests check the exact wording.
@@ -67,6 +71,9 @@ pub enum EntryResult {
     /// The entry did not run, because an earlier entry had the same idempotency key. The client must receive that
     /// earlier entry's reply.
     Duplicate,
+    /// The entry is libSQL's `ALTER COLUMN … TO`, which plain SQLite does not support. If it succeeded in Quorlite, the
+    /// caller must call [`ReferenceDatabase::alter_column`].
+    AlterColumn,
 }
 
 /// A statement's error, and any rows that it returned before failing.
@@ -130,6 +137,9 @@ impl ReferenceDatabase {
             self.keys.insert(key.clone(), *body_hash);
         }
         self.clock_us = sqlite::clock::next_timestamp(self.clock_us, write.clock_us);
+        if alter_column::is_alter_column(write) {
+            return EntryResult::AlterColumn;
+        }
         *self.rng.lock() = ReferenceRng::new(write.seed);
         let reply = sqlite::clock::with_sqlite_clock(self.clock_us, || self.run_request(write));
         if write.statements.iter().any(|text| text.sql.contains("PRAGMA")) {
@@ -236,7 +246,7 @@ impl ReferenceDatabase {
             bind_parameters(&mut statement, &text.parameters)?;
             let sql = statement.expanded_sql().unwrap_or_default();
             let outcome = match sql.strip_prefix("DROP TABLE IF EXISTS ") {
-                Some(table) if self.enforces_foreign_keys() => self.drop_table(table, &mut statement, kind),
+                Some(table) if self.enforces_foreign_keys() => self.drop_table(unquote(table), &mut statement, kind),
                 _ => self.run_statement(&mut statement, kind),
             };
             if let Some(value) = sql.strip_prefix("PRAGMA foreign_keys=") {
@@ -258,7 +268,8 @@ impl ReferenceDatabase {
         let has_columns = statement.column_count() > 0;
         let mut rows = Vec::new();
         let ended = collect_rows(statement, &mut rows);
-        if !is_readonly && updates_changes_counter(&statement.expanded_sql().unwrap_or_default()) {
+        let is_dml = !is_readonly && updates_changes_counter(&statement.expanded_sql().unwrap_or_default());
+        if is_dml {
             self.changes
                 .set(i64::try_from(self.connection.changes()).unwrap_or(i64::MAX));
         }
@@ -283,9 +294,7 @@ impl ReferenceDatabase {
             (Ok(()), RequestKind::Request) if has_columns || is_readonly => {
                 Ok(OutcomeKind::Rows(to_rows(statement, None)))
             }
-            (Ok(()), RequestKind::Execute) if has_columns && !is_readonly => {
-                Ok(OutcomeKind::Rows(to_rows(statement, None)))
-            }
+            (Ok(()), RequestKind::Execute) if has_columns && is_dml => Ok(OutcomeKind::Rows(to_rows(statement, None))),
             (Ok(()), _) => Ok(self.counters_result()),
         }
     }
@@ -340,7 +349,9 @@ impl ReferenceDatabase {
                 Value::Text(name) if name != table && !name.starts_with(&shadow) => Some(name),
                 _ => None,
             });
-        names.map(|name| self.query(&format!("SELECT * FROM {name}"))).collect()
+        names
+            .map(|name| self.query(&format!("SELECT * FROM [{name}]")))
+            .collect()
     }
 
     /// Returns the result of a statement that does nothing.
@@ -367,10 +378,14 @@ impl ReferenceDatabase {
     fn run_vacuum(&self) -> Result<OutcomeKind, StatementError> {
         let last = self.connection.last_insert_rowid();
         self.connection.execute_batch("VACUUM")?;
-        self.connection.execute_batch(&format!(
-            "CREATE TEMP TABLE IF NOT EXISTS last(id INTEGER PRIMARY KEY); INSERT OR REPLACE INTO temp.last VALUES({last})"
-        ))?;
+        self.set_last_insert_rowid(last)?;
         Ok(self.counters_result())
+    }
+
+    fn set_last_insert_rowid(&self, rowid: i64) -> rusqlite::Result<()> {
+        self.connection.execute_batch(&format!(
+            "CREATE TEMP TABLE IF NOT EXISTS last(id INTEGER PRIMARY KEY); INSERT OR REPLACE INTO temp.last VALUES({rowid})"
+        ))
     }
 
     fn counters_result(&self) -> OutcomeKind {
@@ -380,8 +395,16 @@ impl ReferenceDatabase {
         })
     }
 
-    /// Runs a query for a content comparison.
-    pub fn query(&self, sql: &str) -> Result<Vec<Row>, String> {
+    /// Reads the full content, for a comparison with a node's.
+    pub fn read_contents(&self) -> Result<DatabaseContents, String> {
+        // A node reads through a read-only connection, on which `integrity_check` does not evaluate CHECK constraints.
+        self.execute_ignoring_errors("PRAGMA ignore_check_constraints=ON");
+        let contents = DatabaseContents::read(&mut |sql| self.query(sql));
+        self.execute_ignoring_errors("PRAGMA ignore_check_constraints=OFF");
+        contents
+    }
+
+    fn query(&self, sql: &str) -> Result<Vec<Row>, String> {
         query(&self.connection, sql)
     }
 

@@ -14,6 +14,7 @@ use protocol::request::{RequestKind, Value, WriteRequest};
 use sqlite::DatabaseOptions;
 use store::apply::{Applier, Entry, EntryBody};
 
+use crate::oracle::client::reply_errors;
 use crate::oracle::compare;
 use crate::oracle::contents::DatabaseContents;
 use crate::oracle::reference::{EntryResult, ReferenceDatabase};
@@ -142,10 +143,12 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
         let replies = applier.apply(&entries).map_err(|error| error.to_string())?;
         for (write, reply) in writes.iter().zip(replies) {
             done += 1;
-            let EntryResult::Executed(expected) = reference.run(write) else {
-                continue;
+            let difference = match reference.run(write) {
+                EntryResult::Executed(expected) => compare::describe_difference(&reply, &expected),
+                EntryResult::AlterColumn if reply_errors(&reply).is_empty() => reference.alter_column(write).err(),
+                EntryResult::AlterColumn | EntryResult::Duplicate => None,
             };
-            if let Some(description) = compare::describe_difference(&reply, &expected) {
+            if let Some(description) = difference {
                 return Ok(Some(Mismatch {
                     entries: usize::try_from(done).unwrap_or(usize::MAX),
                     description: format!("entry {done} of this script: {description}"),
@@ -154,7 +157,7 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
         }
         let reader = sqlite::open::open_reader(&path, &options).map_err(|error| error.to_string())?;
         let contents = DatabaseContents::read(&mut |sql| crate::oracle::reference::query(&reader, sql))?;
-        let expected = DatabaseContents::read(&mut |sql| reference.query(sql))?;
+        let expected = reference.read_contents()?;
         if let Some(description) = contents.describe_difference(&expected) {
             return Ok(Some(Mismatch {
                 entries: usize::try_from(done).unwrap_or(usize::MAX),

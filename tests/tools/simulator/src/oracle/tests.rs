@@ -47,6 +47,11 @@ fn generate_writes(seed: u64, count: u64) -> Vec<WriteRequest> {
             ..WriteRequest::default()
         };
         if let EntryResult::Executed(reply) = reference.run(&write) {
+            // Only a leader can execute a write that finds a stale index, so the applier's test ends here.
+            let mut errors = reply.outcomes.iter().filter_map(|outcome| outcome.error());
+            if errors.any(|error| error.primary_code() == rusqlite::ffi::SQLITE_CORRUPT) {
+                break;
+            }
             grammar.record_errors(&request, &super::client::reply_errors(&reply));
         }
         writes.push(write);
