@@ -19,7 +19,10 @@
 //!
 //! Reserving the voters corresponds to the prepare phase of Paxos.
 //!
-//! Invariant: a reservation is durable before it is acknowledged.
+//! Invariants:
+//! * A reservation is durable before it is acknowledged.
+//! * A node that has found a member of any cluster takes no part in a bootstrap. Otherwise, three of five nodes that
+//!   return with empty disks would form an empty cluster next to the two that have the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -27,7 +30,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use common::state_file::StateFileFormat;
-use service::route::PeerRecord;
+use service::route::{NodeDescription, PeerRecord};
 use store::Node;
 use store::member::{NodeId, Peer};
 use tokio::sync;
@@ -60,6 +63,8 @@ pub struct Bootstrap {
     secret: SecretFile,
     reservation: Mutex<BootstrapReservation>,
     coordinator: Mutex<Coordinator>,
+    /// The addresses whose latest response came from a cluster member. An address stays here while it is unreachable.
+    member_addresses: Mutex<BTreeSet<String>>,
     pub(crate) announcement_received: sync::Notify,
 }
 
@@ -80,6 +85,7 @@ impl Bootstrap {
         Ok(Self {
             reservation: Mutex::new(BootstrapReservation::new(me.id, record)),
             coordinator: Mutex::new(Coordinator::new(me.clone(), expect)),
+            member_addresses: Mutex::default(),
             announcement_received: sync::Notify::new(),
             me,
             expect,
@@ -118,6 +124,21 @@ impl Bootstrap {
              with -join to fetch the secret from them"
         );
         Ok(())
+    }
+
+    /// Records whether the node at `address` has reported that it belongs to a cluster.
+    pub(crate) fn record_probe(&self, address: &str, description: &NodeDescription) {
+        let mut addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        match description.initialized {
+            true => addresses.insert(address.to_owned()),
+            false => addresses.remove(address),
+        };
+    }
+
+    /// Returns the address of another node that belongs to a cluster, if this node has found one.
+    pub(crate) fn existing_member(&self) -> Option<String> {
+        let addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        addresses.first().cloned()
     }
 
     /// Records another node's announcement that it is waiting to bootstrap.
@@ -168,6 +189,9 @@ impl Bootstrap {
         }
         if attempt.secret.is_none() {
             return Err(Error::NoSecret.to_string());
+        }
+        if let Some(member) = self.existing_member() {
+            return Err(format!("the node has found an existing cluster at {member}"));
         }
         let initialized = || node.is_initialized();
         let rule = |reservation: &BootstrapReservation, released: Option<&BootstrapAttempt>| {

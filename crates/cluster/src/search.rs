@@ -8,7 +8,8 @@
 //! 4. Sleep for one to two seconds, or until a new node announces itself.
 //!
 //! Joining always takes precedence over bootstrapping. For example, a fourth node with `-bootstrap-expect 3` joins the
-//! running cluster in step 1. Read replicas skip steps 2 and 3.
+//! running cluster in step 1. Read replicas skip steps 2 and 3. So does every node once it has found a target that
+//! belongs to a cluster, even if that cluster has no leader.
 //!
 //! Two monitors run after the search. [`watch_leader`] diagnoses why there is no leader, and [`watch_other_clusters`]
 //! reports addresses that belong to other clusters.
@@ -91,7 +92,9 @@ impl ClusterSearch<'_> {
             let JoinRoundOutcome::Failed(mut reasons) = self.try_join(targets).await? else {
                 return Ok(());
             };
-            if self.formation.is_voter && !targets.is_empty() && !self.formation.node.is_initialized() {
+            let has_cluster =
+                self.formation.node.is_initialized() || self.formation.bootstrap.existing_member().is_some();
+            if self.formation.is_voter && !targets.is_empty() && !has_cluster {
                 self.announce_to_targets(targets).await;
                 reasons.extend(self.run_bootstrap_round(targets.len()).await?);
             }
@@ -122,11 +125,14 @@ impl ClusterSearch<'_> {
                 None => "the cluster has not elected a leader yet".to_owned(),
             },
             Ok(_) if !self.formation.is_voter => "no leader is available yet".to_owned(),
-            Ok(targets) => self
-                .formation
-                .bootstrap
-                .lock_coordinator()
-                .describe_progress(targets.len()),
+            Ok(targets) => match self.formation.bootstrap.existing_member() {
+                Some(member) => format!(
+                    "the node at {member} belongs to an existing cluster, so this node will not form a new one and \
+                     waits for that cluster's leader; if most voters have lost their data, run `quorlited recover` on \
+                     a node that still has it (docs/operations/disaster-recovery.md)"
+                ),
+                None => (self.formation.bootstrap.lock_coordinator()).describe_progress(targets.len()),
+            },
         }
     }
 
@@ -140,7 +146,10 @@ impl ClusterSearch<'_> {
         let probe = others.map(async |target| {
             let result = self.formation.client.probe(target, DESCRIBE_TIMEOUT).await;
             match result {
-                Ok(description) => Ok((target, description.leader.is_some())),
+                Ok(description) => {
+                    self.formation.bootstrap.record_probe(target, &description);
+                    Ok((target, description.leader.is_some()))
+                }
                 Err(error) => {
                     debug!(%target, %error, "could not probe node at join address");
                     Err((target, error.incompatibility_reason()))

@@ -67,6 +67,39 @@ async fn bootstrap_times_out_with_two_of_three_nodes() {
 }
 
 #[tokio::test]
+async fn empty_nodes_do_not_bootstrap_next_to_a_cluster_without_a_leader() {
+    let survivor = TestNode::start("n1").await;
+    let voters = vec![
+        survivor.peer().clone(),
+        make_peer(2, "n2", "127.0.0.1:1"),
+        make_peer(3, "n3", "127.0.0.1:2"),
+    ];
+    survivor.node.initialize(voters).await.unwrap();
+    let (n2, n3) = (
+        TestNode::start_with_bootstrap_expect("n2", 2).await,
+        TestNode::start_with_bootstrap_expect("n3", 2).await,
+    );
+    let all = [&survivor, &n2, &n3];
+    let form = |node| run_bootstrap(node, true, &all, Duration::from_millis(300));
+    // The nodes remember the cluster while its member is unreachable.
+    for is_reachable in [true, false] {
+        if !is_reachable {
+            survivor.serving.abort();
+        }
+        let (second, third) = tokio::join!(form(&n2), form(&n3));
+        for error in [second.unwrap_err(), third.unwrap_err()] {
+            assert!(error.to_string().contains("quorlited recover"), "{error}");
+        }
+    }
+    // A coordinator that has not found the cluster gets no reservation either.
+    let error = (n2.bootstrap.reserve(&n2.node, make_bootstrap_attempt(&[&n2, &n3])))
+        .await
+        .unwrap_err();
+    assert!(error.contains("existing cluster"), "{error}");
+    assert!(!n2.node.is_initialized() && !n3.node.is_initialized());
+}
+
+#[tokio::test]
 async fn read_replica_does_not_take_part_in_bootstrap() {
     let n1 = TestNode::start_with_bootstrap_expect("n1", 1).await;
     let replica = TestNode::start_with_bootstrap_expect("n2", 1).await;

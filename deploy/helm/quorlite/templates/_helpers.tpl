@@ -17,12 +17,6 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end -}}
 
-{{- /* A majority of the initial voters. The value is the same for three and five nodes, so scaling up restarts no pods. */ -}}
-{{- define "quorlite.bootstrapExpect" -}}
-{{- $nodes := int .Values.replicaCount -}}
-{{- min $nodes (max 3 (add 1 (div $nodes 2))) -}}
-{{- end -}}
-
 {{- define "quorlite.hasConfig" -}}
 {{- if or .Values.users .Values.backup .Values.restore }}yes{{ end -}}
 {{- end -}}

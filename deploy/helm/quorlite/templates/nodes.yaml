@@ -59,7 +59,7 @@ spec:
             - -raft-non-voter=true
             - -raft-cluster-remove-shutdown=true
             {{- else }}
-            - -bootstrap-expect={{ include "quorlite.bootstrapExpect" $ }}
+            - -bootstrap-expect={{ $.Values.replicaCount }}
             {{- end }}
           env:
             # Nodes retry DNS lookups until their peers appear, so no startup delay is needed.
