@@ -31,6 +31,9 @@ use crate::{Error, Formation};
 /// Timeout for each request during a join.
 const JOIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// What a member logs instead of exiting when it has used up its time to find the cluster.
+pub(crate) const UNAVAILABLE_CLUSTER_MESSAGE: &str = "the cluster is unreachable or has no leader; this node is a member, so it keeps trying and serves reads at level none";
+
 /// The addresses to join through, and the retry policy.
 #[derive(Clone, Debug)]
 pub struct JoinOptions {
@@ -47,7 +50,7 @@ pub struct JoinOptions {
 ///
 /// A node that is the only member of its own cluster does not join, and keeps its data instead. If every attempt fails
 /// but this node is already a member and knows a leader, the function still returns `Ok`, unless a target belongs to
-/// another cluster.
+/// another cluster. A member whose cluster is only unreachable, or has no leader, keeps trying after the last pass.
 ///
 /// # Errors
 ///
@@ -64,8 +67,10 @@ pub async fn join(
         return continue_as_single_node(node, client, &options.targets).await;
     }
     let request = make_join_request(node, voter);
-    let mut last_error = Error::NoLeader;
-    for pass in 1..=options.passes.max(1) {
+    let mut pass = 0_u32;
+    loop {
+        pass = pass.saturating_add(1);
+        let (mut last_error, mut is_unavailable) = (Error::NoLeader, true);
         for target in &options.targets {
             match join_through(node, bootstrap, client, target, &request).await {
                 Ok(leader) => {
@@ -73,27 +78,37 @@ pub async fn join(
                     return Ok(());
                 }
                 Err(error) => {
-                    warn!(%target, pass, %error, "join failed");
+                    if pass <= options.passes.max(1) {
+                        warn!(%target, pass, %error, "join failed");
+                    }
+                    is_unavailable &= error.is_cluster_unavailable();
                     last_error = error;
                 }
             }
         }
-        if pass < options.passes {
-            tokio::time::sleep(options.interval).await;
+        if pass >= options.passes {
+            let targets = options.targets.join(",");
+            let has_leader = node.leader().is_some();
+            if is_member(node) && has_leader && !any_target_in_other_cluster(node, client, &options.targets).await {
+                warn!(
+                    targets,
+                    "could not join through these addresses; continuing because this node is already a member and has \
+                     a leader"
+                );
+                return Ok(());
+            }
+            if !(is_member(node) && is_unavailable) {
+                let last_error = Box::new(last_error);
+                return Err(Error::JoinFailed { targets, last_error });
+            }
+            if pass == options.passes.max(1) {
+                warn!(targets, "{UNAVAILABLE_CLUSTER_MESSAGE}");
+            }
+            // These passes never end, so do not let a short interval turn them into a busy loop.
+            tokio::time::sleep(JOIN_REQUEST_TIMEOUT.saturating_sub(options.interval)).await;
         }
+        tokio::time::sleep(options.interval).await;
     }
-    if is_member_with_leader(node) && !any_target_in_other_cluster(node, client, &options.targets).await {
-        warn!(
-            targets = options.targets.join(","),
-            "could not join through these addresses; continuing because this node is already a member and has a \
-             leader"
-        );
-        return Ok(());
-    }
-    Err(Error::JoinFailed {
-        targets: options.targets.join(","),
-        last_error: Box::new(last_error),
-    })
 }
 
 /// How many times [`confirm_membership`] tries all members.
@@ -131,11 +146,9 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     }
 }
 
-/// Returns whether this node is a member at its current address and knows a leader, in which case it does not need to
-/// join.
-fn is_member_with_leader(node: &Node) -> bool {
-    let me = node.peer();
-    node.leader().is_some() && node.members().iter().any(|member| member.peer == *me)
+/// Returns whether this node is a member at its current address, according to its own log.
+pub(crate) fn is_member(node: &Node) -> bool {
+    node.members().iter().any(|member| member.peer == *node.peer())
 }
 
 async fn any_target_in_other_cluster(node: &Node, client: &PeerClient, targets: &[String]) -> bool {

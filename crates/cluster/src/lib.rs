@@ -300,6 +300,18 @@ pub enum Error {
     Store(#[from] store::Error),
 }
 
+impl Error {
+    /// Returns whether a join failed only because the cluster is unreachable or has no leader, as opposed to having
+    /// rejected this node.
+    fn is_cluster_unavailable(&self) -> bool {
+        match self {
+            Self::NoLeader | Self::Peer(PeerError::NoResponse { .. }) => true,
+            Self::Peer(error @ PeerError::Unreachable { .. }) => error.incompatibility_reason().is_none(),
+            _ => false,
+        }
+    }
+}
+
 impl From<common::state_file::Error> for Error {
     fn from(error: common::state_file::Error) -> Self {
         match error {

@@ -38,6 +38,9 @@ use crate::{DESCRIBE_TIMEOUT, Error, Formation, PeerClient};
 /// query other nodes before it responds.
 const BOOTSTRAP_RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Minimum time between two warnings that a member's cluster is unavailable.
+const UNAVAILABLE_WARNING_INTERVAL_MIN: Duration = Duration::from_secs(60);
+
 /// How often to check for a leader while sleeping between rounds.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -66,9 +69,13 @@ impl TargetSource for Vec<String> {
 /// The result of trying to join through every target.
 enum JoinRoundOutcome {
     Joined,
-    /// No join succeeded. Contains the error messages. The list is empty if every target responded but none knew a
-    /// leader.
-    Failed(Vec<String>),
+    /// No join succeeded.
+    Failed {
+        /// The error messages. Empty if every target responded but none knew a leader.
+        reasons: Vec<String>,
+        /// Whether a target rejected this node or is incompatible with it.
+        is_rejected: bool,
+    },
 }
 
 impl ClusterSearch<'_> {
@@ -76,7 +83,8 @@ impl ClusterSearch<'_> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::FormationTimeout`] after the timeout. Disk and store errors also end the search.
+    /// Returns [`Error::FormationTimeout`] after the timeout, unless this node is a member whose cluster is only
+    /// unreachable or has no leader. Disk and store errors also end the search.
     pub async fn run(&self) -> Result<(), Error> {
         if self.formation.bootstrap.expect > 1 && join::is_single_node(&self.formation.node) {
             warn!(
@@ -85,11 +93,15 @@ impl ClusterSearch<'_> {
             );
         }
         let was_member = self.formation.node.is_initialized();
-        let deadline = Instant::now() + self.timeout;
+        let mut deadline = Instant::now() + self.timeout;
         while self.formation.node.leader().is_none() {
             let looked_up = self.targets.resolve_addresses().await;
             let targets = looked_up.as_deref().unwrap_or_default();
-            let JoinRoundOutcome::Failed(mut reasons) = self.try_join(targets).await? else {
+            let JoinRoundOutcome::Failed {
+                mut reasons,
+                is_rejected,
+            } = self.try_join(targets).await?
+            else {
                 return Ok(());
             };
             let has_cluster =
@@ -101,8 +113,12 @@ impl ClusterSearch<'_> {
             reasons.insert(0, self.describe_progress(&looked_up));
             let reason = reasons.join("; ");
             if Instant::now() >= deadline {
-                let seconds = self.timeout.as_secs();
-                return Err(Error::FormationTimeout { seconds, reason });
+                if is_rejected || !join::is_member(&self.formation.node) {
+                    let seconds = self.timeout.as_secs();
+                    return Err(Error::FormationTimeout { seconds, reason });
+                }
+                warn!(reason, "{}", join::UNAVAILABLE_CLUSTER_MESSAGE);
+                deadline = Instant::now() + self.timeout.max(UNAVAILABLE_WARNING_INTERVAL_MIN);
             }
             if self.formation.node.leader().is_none() {
                 self.formation.service.cluster_search().set_waiting_reason(reason);
@@ -140,7 +156,7 @@ impl ClusterSearch<'_> {
     /// skipped.
     async fn try_join(&self, targets: &[String]) -> Result<JoinRoundOutcome, Error> {
         let mut unreachable = Vec::new();
-        let mut reasons = Vec::new();
+        let (mut reasons, mut is_rejected) = (Vec::new(), false);
         let me = self.formation.node.peer();
         let others = targets.iter().filter(|target| **target != me.address);
         let probe = others.map(async |target| {
@@ -162,6 +178,7 @@ impl ClusterSearch<'_> {
                 Ok((target, true)) => target,
                 Ok((_, false)) => continue,
                 Err((target, incompatibility)) => {
+                    is_rejected |= incompatibility.is_some();
                     match incompatibility {
                         Some(incompatibility) => reasons.push(incompatibility),
                         None => unreachable.push(target.as_str()),
@@ -188,13 +205,16 @@ impl ClusterSearch<'_> {
                 Err(error @ Error::Reserved { .. }) => {
                     debug!(%target, %error, "this node is reserved as an initial voter; waiting for the new cluster's leader to connect")
                 }
-                Err(error) => reasons.push(format!("could not join through {target}: {error}")),
+                Err(error) => {
+                    is_rejected |= !error.is_cluster_unavailable();
+                    reasons.push(format!("could not join through {target}: {error}"));
+                }
             }
         }
         if !unreachable.is_empty() {
             reasons.push(format!("no response from {}", unreachable.join(", ")));
         }
-        Ok(JoinRoundOutcome::Failed(reasons))
+        Ok(JoinRoundOutcome::Failed { reasons, is_rejected })
     }
 
     async fn announce_to_targets(&self, targets: &[String]) {

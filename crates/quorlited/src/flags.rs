@@ -406,7 +406,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-addr", Text, "localhost:4002", "bind address for Raft and all other traffic between nodes"),
     supported_flag("raft-adv-addr", Text, "", "Raft address that this node advertises to other nodes; defaults to -raft-addr"),
     supported_flag("join", Text, "", "comma-separated Raft addresses (host:port) of the nodes to contact when joining or bootstrapping a cluster"),
-    supported_flag("join-attempts", Int, "5", "number of attempts to join the cluster before exiting; each attempt tries every -join address"),
+    supported_flag("join-attempts", Int, "5", "number of attempts to join the cluster before a new node exits; each attempt tries every -join address"),
     supported_flag("join-interval", Duration, "3s", "delay between join attempts"),
     supported_flag("cluster-secret-file", Text, "", "path to a file with a pre-shared secret that a node must have in order to join the cluster; separate from \
          the internal secret that every cluster generates"),

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
 use crate::support::server::write_users_file;
-use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 #[tokio::test]
 async fn recover_does_not_discard_an_entry_that_is_not_in_the_log() {
@@ -188,6 +188,37 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
 }
 
 #[tokio::test]
+async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
+    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
+    let create = r#"["CREATE TABLE t AS SELECT 250 AS a"]"#;
+    cluster.nodes[0].post_text("/db/execute", create).await;
+    assert_same_content(&cluster.nodes).await;
+    for node in &mut cluster.nodes {
+        node.send_signal("KILL");
+        node.wait_for_exit().await;
+    }
+    let restart = |place: usize, args: &[&str]| {
+        let (http, raft) = (cluster.nodes[place].http.clone(), cluster.nodes[place].raft.clone());
+        let name = format!("-node-id=n{}", place + 1);
+        let args = [&[name.as_str(), "-join", &cluster.nodes[0].raft], args].concat();
+        TestServer::spawn(&cluster.dir(place), &Addresses { http, raft }, &args)
+    };
+    let join = ["-join-attempts=2", "-join-interval=100ms"];
+    let bootstrap = ["-bootstrap-expect=3", "-bootstrap-expect-timeout=1ms"];
+    for args in [join, bootstrap] {
+        let member = restart(1, &args);
+        member.wait_for_log("this node is a member, so it keeps trying").await;
+        let rows = member.get("/db/query?level=none&q=SELECT+a+FROM+t").await.body;
+        assert!(rows.contains("[[250]]"), "{rows}");
+        // With a second member, the cluster has a quorum again.
+        let other = restart(2, &args);
+        member.wait_ready().await;
+        drop(other);
+        member.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn existing_member_can_restart_while_its_join_target_is_down() {
     let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
     for place in [0, 2] {
@@ -201,7 +232,13 @@ async fn existing_member_can_restart_while_its_join_target_is_down() {
     let back = TestServer::spawn(
         &cluster.dir(2),
         &at,
-        &["-node-id", "n3", "-join", &cluster.nodes[0].raft],
+        &[
+            "-node-id",
+            "n3",
+            "-join",
+            &cluster.nodes[0].raft,
+            "-join-interval=100ms",
+        ],
     );
     back.wait_for_log("could not join through these addresses; continuing")
         .await;
