@@ -94,6 +94,17 @@ const STATEMENT_GROUPS: &[&[&str]] = &[
         "INSERT INTO odd(a, b) VALUES(17, 1)",
         "INSERT INTO seen(x) VALUES(changes())",
     ],
+    // SQLite normally uses its own random number generator for the next three groups.
+    &[
+        "CREATE TABLE wide AS SELECT id, id, id, id, id, id, id FROM child",
+        "INSERT INTO seen(x) SELECT name FROM pragma_table_info('wide')",
+        "DROP TABLE wide",
+    ],
+    &[
+        "INSERT INTO child(id) VALUES(9223372036854775807), (NULL)",
+        "INSERT INTO seen(x) VALUES(last_insert_rowid())",
+    ],
+    &["INSERT INTO seen(x) VALUES(fts5_locale('en', 'word'))"],
     &[
         "CREATE TABLE t(x); INSERT INTO t VALUES(1)",
         "INSERT INTO t VALUES(random())",

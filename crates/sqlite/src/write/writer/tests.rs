@@ -12,6 +12,7 @@ use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 
 mod alter_column;
 mod corruption;
+mod determinism;
 mod replies;
 mod restrictions;
 mod settings;

@@ -1,0 +1,48 @@
+//! Tests that SQLite's own random number generator does not affect results. `.cargo/config.toml` replaces its uses.
+
+use super::Fixture;
+
+/// Runs `statements` on two databases, asserts that the results are the same, and returns them.
+fn run_on_two_replicas(statements: &[&str]) -> Vec<String> {
+    let [one, other] = [Fixture::new(), Fixture::new()].map(|mut db| {
+        let results = statements.iter().map(|sql| db.request(sql));
+        results.collect::<Vec<_>>()
+    });
+    assert_eq!(one, other);
+    one
+}
+
+#[test]
+fn duplicate_column_names_get_the_same_suffixes() {
+    let results = run_on_two_replicas(&[
+        "CREATE TABLE a(id)",
+        "CREATE TABLE report AS SELECT * FROM a, a b, a c, a d, a e, a f, a g",
+        "SELECT * FROM report",
+        "CREATE VIEW v AS SELECT id, id, id, id, id, id, id FROM a",
+        "SELECT * FROM v",
+        "SELECT * FROM (SELECT id AS \"id:12\", id, id, id, id, id, id, id FROM a)",
+    ]);
+    assert_eq!(results[2], "[id,id:1,id:2,id:3,id:4,id:10,id:11: ]");
+    assert_eq!(results[4], results[2]);
+    assert_eq!(results[5], "[id:12,id,id:1,id:2,id:3,id:4,id:11,id:20: ]");
+}
+
+#[test]
+fn failed_insert_after_the_largest_rowid_leaves_the_same_state() {
+    let results = run_on_two_replicas(&[
+        "CREATE TABLE t(id INTEGER PRIMARY KEY)",
+        "INSERT INTO t VALUES(9223372036854775807), (NULL), (NULL)",
+        "SELECT last_insert_rowid()",
+    ]);
+    assert!(results[1].contains("is not allowed"), "{results:?}");
+}
+
+#[test]
+fn locale_values_are_the_same() {
+    let results = run_on_two_replicas(&[
+        "SELECT hex(fts5_locale('en', 'word'))",
+        "CREATE VIRTUAL TABLE f USING fts5(a, locale=1); INSERT INTO f VALUES(fts5_locale('en', 'word'))",
+        "SELECT a, fts5_get_locale(f, 0) AS locale FROM f('word')",
+    ]);
+    assert_eq!(results[2], "[a,locale: word,en]");
+}
