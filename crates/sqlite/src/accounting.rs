@@ -12,6 +12,11 @@ use memory::{Exhausted, Reservation, Share};
 use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 
+#[cfg(test)]
+mod failure_injection;
+#[cfg(test)]
+mod tests;
+
 /// The granularity in bytes with which a [`MemoryAccount`] reserves memory from the node's memory pool.
 const RESERVATION_STEP_BYTES: i64 = 256 * 1024;
 
@@ -134,6 +139,7 @@ impl Drop for MemoryScope {
     fn drop(&mut self) {
         let reservation = ACCOUNT.with(|account| {
             account.granted.set(i64::MAX);
+            account.denial.set(None);
             account.reservation.replace(Reservation::new(Share::Results))
         });
         if reservation.bytes() > RELEASE_THRESHOLD_BYTES {
@@ -186,6 +192,10 @@ fn record_limit_exceeded(what: &str, bytes_max: i64) {
 /// Accounts for an allocation of `bytes`, or returns false if it would exceed this thread's limit.
 pub(crate) fn try_charge_memory(bytes: usize) -> bool {
     ACCOUNT.with(|account| {
+        #[cfg(test)]
+        if account.granted.get() != i64::MAX && failure_injection::should_fail() {
+            return account.request_more_memory(i64::MAX - RESERVATION_STEP_BYTES);
+        }
         let used = account.used.get().wrapping_add(bytes as i64);
         if used > account.granted.get() && !account.request_more_memory(used) {
             return false;
@@ -213,6 +223,12 @@ pub(crate) fn is_read_canceled() -> bool {
         let checked = account.reservation.borrow().check_canceled();
         checked.inspect_err(|denial| account.denial.set(Some(*denial))).is_err()
     })
+}
+
+/// Returns whether the current read was denied memory. Its result must then not be used, even if SQLite reports
+/// success. For example, `geopoly_area()` returns NULL if it cannot allocate the polygon.
+pub(crate) fn was_denied_memory() -> bool {
+    ACCOUNT.with(|account| account.denial.get().is_some())
 }
 
 /// Returns the error message if the current read was denied memory, and clears the recorded error.

@@ -20,16 +20,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use protocol::entry;
+use protocol::rows::CellRef;
 use regex::{Regex, RegexBuilder};
 use rusqlite::Connection;
 use rusqlite::functions::{Context, FunctionFlags};
-use rusqlite::types::ValueRef;
+use rusqlite::types::Value;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::clock;
 use crate::error::Error;
 use crate::ffi::connection;
+use crate::ffi::scalar::{self, Call, ScalarFunction};
 
 #[cfg(test)]
 mod tests;
@@ -478,22 +480,19 @@ const REGEXP_PATTERN_BYTES_MAX: usize = 1 << 20;
 /// Registers `regexp(pattern, text)`, which implements `text REGEXP pattern`, and the case-insensitive `regexpi`. Both
 /// run in time linear in the length of the text.
 fn install_regexp(connection: &Connection) -> Result<(), Error> {
-    for (name, ignores_case) in [("regexp", false), ("regexpi", true)] {
-        let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
-        connection
-            .create_scalar_function(name, 2, flags, move |call| regexp_matches(call, ignores_case))
-            .map_err(Error::sqlite("register regexp()"))?;
-    }
-    Ok(())
+    static REGEXP: ScalarFunction = |call| regexp_matches(call, false);
+    static REGEXPI: ScalarFunction = |call| regexp_matches(call, true);
+    scalar::register(connection, c"regexp", 2, &REGEXP)
+        .and_then(|()| scalar::register(connection, c"regexpi", 2, &REGEXPI))
+        .map_err(Error::sqlite("register regexp()"))
 }
 
-fn regexp_matches(call: &mut Context<'_>, ignores_case: bool) -> rusqlite::Result<Option<bool>> {
-    if (0..2).any(|argument| matches!(call.get_raw(argument), ValueRef::Null)) {
-        return Ok(None);
+fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, String> {
+    if call.arguments.iter().any(|argument| matches!(argument, CellRef::Null)) {
+        return Ok(Value::Null);
     }
-    // SQLite caches the compiled pattern as long as it is the same for every row.
-    let pattern = call.get_or_create_aux(0, |pattern| compile_regexp(&value_to_text(pattern), ignores_case))?;
-    Ok(Some(pattern.is_match(&value_to_text(call.get_raw(1)))))
+    let pattern = call.cached(|| compile_regexp(&value_to_text(call.arguments[0]), ignores_case))?;
+    Ok(pattern.is_match(&value_to_text(call.arguments[1])).into())
 }
 
 fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
@@ -505,18 +504,20 @@ fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
 }
 
 /// Converts a value to text. Floating-point numbers with an exponent are formatted differently than in SQLite.
-fn value_to_text(value: ValueRef<'_>) -> Cow<'_, str> {
+fn value_to_text(value: CellRef<'_>) -> Cow<'_, str> {
     match value {
-        ValueRef::Null => "".into(),
-        ValueRef::Integer(number) => number.to_string().into(),
-        ValueRef::Real(number) => format!("{number:?}").into(),
-        ValueRef::Text(bytes) | ValueRef::Blob(bytes) => String::from_utf8_lossy(bytes),
+        CellRef::Null => "".into(),
+        CellRef::Integer(number) => number.to_string().into(),
+        CellRef::Real(number) => format!("{number:?}").into(),
+        CellRef::Text(bytes) | CellRef::Blob(bytes) => String::from_utf8_lossy(bytes),
     }
 }
 
 /// Registers `uuid()`, which generates a version 4 UUID from `random`, and the conversions `uuid_str(x)` and
 /// `uuid_blob(x)`.
 fn install_uuid(connection: &Connection, random: &FillRandom) -> Result<(), Error> {
+    static UUID_STR: ScalarFunction = |call| Ok(parse_uuid(call.arguments[0]).map(format_uuid).into());
+    static UUID_BLOB: ScalarFunction = |call| Ok(parse_uuid(call.arguments[0]).map(Vec::from).into());
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
     let random = Arc::clone(random);
     let registered = connection.create_scalar_function("uuid", 0, flags, move |_| {
@@ -524,18 +525,9 @@ fn install_uuid(connection: &Connection, random: &FillRandom) -> Result<(), Erro
         random(&mut bytes);
         Ok(format_uuid(set_uuid_version_4(bytes)))
     });
-    let flags = flags | FunctionFlags::SQLITE_DETERMINISTIC;
     registered
-        .and_then(|()| {
-            connection.create_scalar_function("uuid_str", 1, flags, |call| {
-                Ok(parse_uuid(call.get_raw(0)).map(format_uuid))
-            })
-        })
-        .and_then(|()| {
-            connection.create_scalar_function("uuid_blob", 1, flags, |call| {
-                Ok(parse_uuid(call.get_raw(0)).map(|bytes| bytes.to_vec()))
-            })
-        })
+        .and_then(|()| scalar::register(connection, c"uuid_str", 1, &UUID_STR))
+        .and_then(|()| scalar::register(connection, c"uuid_blob", 1, &UUID_BLOB))
         .map_err(Error::sqlite("register uuid()"))
 }
 
@@ -562,11 +554,11 @@ fn format_uuid(bytes: [u8; 16]) -> String {
 }
 
 /// Parses a 16-byte BLOB, or a string with optional hyphens and braces. Returns `None` for any other value.
-fn parse_uuid(value: ValueRef<'_>) -> Option<[u8; 16]> {
+fn parse_uuid(value: CellRef<'_>) -> Option<[u8; 16]> {
     let text = match value {
-        ValueRef::Blob(bytes) => return bytes.try_into().ok(),
-        ValueRef::Text(text) => text,
-        ValueRef::Null | ValueRef::Integer(_) | ValueRef::Real(_) => return None,
+        CellRef::Blob(bytes) => return bytes.try_into().ok(),
+        CellRef::Text(text) => text,
+        CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => return None,
     };
     let text = text.strip_prefix(b"{").unwrap_or(text);
     let text = text.strip_suffix(b"}").unwrap_or(text);

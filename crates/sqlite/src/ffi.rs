@@ -11,6 +11,7 @@ pub(crate) mod fork_vfs;
 pub(crate) mod functions;
 pub(crate) mod hooks;
 pub(crate) mod savepoints;
+pub(crate) mod scalar;
 pub(crate) mod statement;
 pub(crate) mod vfs;
 

@@ -309,20 +309,21 @@ unsafe extern "C" fn logarithm_to_base(call: Call, _: c_int, values: *mut Value)
 struct ArgumentCopy(Value);
 
 impl ArgumentCopy {
-    /// Copies `value`.
+    /// Copies `value`. Returns `None` if there is not enough memory.
     ///
     /// # Safety
     ///
     /// `value` must be an argument of the SQL function call that is currently executing.
-    unsafe fn new(value: Value) -> Self {
+    unsafe fn new(value: Value) -> Option<Self> {
         // SAFETY: guaranteed by the caller.
-        Self(unsafe { ffi::sqlite3_value_dup(value) })
+        let copy = unsafe { ffi::sqlite3_value_dup(value) };
+        (!copy.is_null()).then(|| Self(copy))
     }
 }
 
 impl Drop for ArgumentCopy {
     fn drop(&mut self) {
-        // SAFETY: the value is null or came from `sqlite3_value_dup`.
+        // SAFETY: the value came from `sqlite3_value_dup`.
         unsafe { ffi::sqlite3_value_free(self.0) }
     }
 }
@@ -331,7 +332,7 @@ impl Drop for ArgumentCopy {
 ///
 /// # Safety
 ///
-/// `value` must be null or valid, and must not be converted to another type while the text is in use.
+/// `value` must be valid, and must not be converted to another type while the text is in use.
 unsafe fn value_text<'a>(value: Value) -> Option<&'a [u8]> {
     // SAFETY: guaranteed by the caller. The length is read after the pointer, as SQLite requires.
     unsafe {
@@ -341,7 +342,8 @@ unsafe fn value_text<'a>(value: Value) -> Option<&'a [u8]> {
     }
 }
 
-/// Returns a value as a BLOB.
+/// Returns a value as a BLOB. The result is empty if expanding a `zeroblob()` runs out of memory, which SQLite then
+/// reports as the statement's error.
 ///
 /// # Safety
 ///
@@ -407,8 +409,14 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
             (is_blob, other_is_blob) => {
                 // Reading a BLOB as text converts it in place. If only one argument is a BLOB, work on copies so that
                 // the original arguments keep their types.
-                let mixed = is_blob != other_is_blob;
-                let copies = mixed.then(|| (ArgumentCopy::new(value), ArgumentCopy::new(pattern)));
+                let copies = if is_blob == other_is_blob {
+                    None
+                } else {
+                    let Some(copies) = ArgumentCopy::new(value).zip(ArgumentCopy::new(pattern)) else {
+                        return ffi::sqlite3_result_error_nomem(call);
+                    };
+                    Some(copies)
+                };
                 let (value, pattern) = copies
                     .as_ref()
                     .map_or((value, pattern), |copies| (copies.0.0, copies.1.0));

@@ -26,7 +26,8 @@ use rusqlite::{Connection, ffi};
 
 use crate::accounting::{self, MemoryScope};
 use crate::complexity;
-use crate::error;
+use crate::disk;
+use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::lru_cache::LruCache;
 
@@ -135,9 +136,19 @@ impl CachedConnection {
 
     /// Runs `write` with a memory limit. The limit is `bytes_max`, reduced by the memory that the schema and cached
     /// statements already use beyond [`MEMORY_ALLOWANCE_BYTES`].
-    pub(crate) fn with_memory_limit<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if `write` fails, and also if it reached the limit without noticing. For example, `geopoly_area()` returns
+    /// NULL if it cannot allocate the polygon, and a node with a higher limit would compute another result (invariant
+    /// D4).
+    pub(crate) fn with_memory_limit<T>(
+        &self,
+        bytes_max: i64,
+        write: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let memory_scope = MemoryScope::for_write((bytes_max - self.retained_bytes() as i64).max(0));
-        let result = write();
+        let result = write().and_then(|output| disk::check_failure("run a statement").map(|()| output));
         // A failure rolls back the transaction, including any schema changes, so force a new measurement.
         self.add_unmeasured_bytes(result.as_ref().map_or(u64::MAX, |_| memory_scope.used().unsigned_abs()));
         result
@@ -725,12 +736,20 @@ impl Drop for RawStatement {
 /// `statement` must be alive and have a current row that includes `column`. The cell must be dropped before the next
 /// step or reset.
 unsafe fn read_cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellRef<'static>> {
+    // SAFETY: guaranteed by the caller. `sqlite3_column_value` returns an "unprotected" value, which means that the
+    // connection's mutex is not locked. Quorlite opens its connections without a mutex (`crate::open`), so such a value
+    // is as safe to use as a protected value.
+    unsafe { read_value(ffi::sqlite3_column_value(statement, column)) }
+}
+
+/// Borrows a value as a cell. Returns `None` if SQLite runs out of memory for a text value.
+///
+/// # Safety
+///
+/// `value` must be valid, and must not be converted or freed while the cell is in use.
+pub(super) unsafe fn read_value(value: *mut ffi::sqlite3_value) -> Option<CellRef<'static>> {
     // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires.
-    // `sqlite3_column_value` returns an "unprotected" value, which means that the connection's mutex is not locked.
-    // Quorlite opens its connections without a mutex (`crate::open`), so such a value is as safe to use as a protected
-    // value.
     unsafe {
-        let value = ffi::sqlite3_column_value(statement, column);
         Some(match ffi::sqlite3_value_type(value) {
             ffi::SQLITE_INTEGER => CellRef::Integer(ffi::sqlite3_value_int64(value)),
             ffi::SQLITE_FLOAT => CellRef::Real(ffi::sqlite3_value_double(value)),

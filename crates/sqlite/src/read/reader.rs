@@ -376,8 +376,12 @@ impl Reader {
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
-            None => self.run_sql(statement, options, sink),
+            None => (self.run_sql(statement, options, sink)).and_then(|()| stop_if_denied_memory()),
         };
+        if accounting::was_denied_memory() {
+            // What the connection has cached may be incomplete, e.g. a statement's column names.
+            self.schema_version.set(None);
+        }
         let elapsed = self.monitor.now().saturating_duration_since(started);
         match run {
             Ok(()) => Ok(sink.end(ResultEnd::Complete, elapsed)),
@@ -496,7 +500,9 @@ impl Reader {
         })?;
         let mut row_count = 0_u64;
         while step? == StepStatus::Row {
-            stop_if_sink_closed(sink.row(execution.row()?))?;
+            let row = execution.row()?;
+            stop_if_denied_memory()?;
+            stop_if_sink_closed(sink.row(row))?;
             row_count += 1;
             step = execution.step().map_err(StopReason::from);
             // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
@@ -642,6 +648,14 @@ fn run_and_discard_rows(mut ready: ReadyStatement<'_, '_>, bindings: &mut Bindin
 
 fn write_in_query_error() -> SqlError {
     SqlError::with_code(ffi::SQLITE_READONLY, WRITE_IN_QUERY_MESSAGE)
+}
+
+/// Fails the query if it was denied memory, because SQLite may then have computed a wrong result without an error.
+fn stop_if_denied_memory() -> Result<(), StopReason> {
+    match accounting::was_denied_memory() {
+        true => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory").into()),
+        false => Ok(()),
+    }
 }
 
 /// Converts a `Break` from the sink into [`StopReason::SinkClosed`].
