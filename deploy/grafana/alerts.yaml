@@ -70,7 +70,7 @@ groups:
           runbook: docs/operations/troubleshooting.md#disk-nearly-full
 
       - alert: QuorliteReplicaDivergence
-        expr: quorlite_quarantined == 1 or increase(quorlite_divergence_alarms_total[1h]) > 0
+        expr: quorlite_quarantined == 1 or quorlite_database_corrupt == 1 or increase(quorlite_divergence_alarms_total[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is quarantined or has detected replica divergence"

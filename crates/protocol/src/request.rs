@@ -52,6 +52,33 @@ pub struct WriteRequest {
     /// counters.
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
+    /// The statements that failed on the leader for a reason that other replicas might not reproduce. The leader sets
+    /// this field when it executes the request.
+    #[prost(message, repeated, tag = "13")]
+    pub recorded_failures: Vec<RecordedFailure>,
+}
+
+/// The failure of one of a request's statements on the leader, e.g. because SQLite reported corruption.
+///
+/// Executing the statement again could succeed on another replica. Every replica therefore skips the statement, returns
+/// this error, and continues from the state that the failure left on the leader (invariant D3).
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RecordedFailure {
+    /// The statement's zero-based position in [`WriteRequest::statements`].
+    #[prost(uint64, tag = "1")]
+    pub position: u64,
+    /// The statement's error.
+    #[prost(message, required, tag = "2")]
+    pub error: SqlError,
+    /// The counters after the failure.
+    #[prost(message, required, tag = "3")]
+    pub counters: SessionCounters,
+    /// Number of 32-bit words that had been consumed from the request's random number generator.
+    #[prost(uint64, tag = "4")]
+    pub random_position: u64,
+    /// The settings that were enabled after the failure, with one bit per setting as in [`SessionContext`].
+    #[prost(uint32, tag = "5")]
+    pub settings: u32,
 }
 
 /// The HTTP endpoint whose rules a request's statements follow.

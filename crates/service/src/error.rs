@@ -90,7 +90,7 @@ pub enum FailureKind {
     TransactionCommitted = 19,
     /// The write exceeded its execution timeout on the leader, and had no effect.
     WriteTimeout = 20,
-    /// The leader discarded the write, because the write was canceled or because executing it crashes the server. The
+    /// The leader discarded the write, because the write was canceled, found corruption, or crashes the server. The
     /// write had no effect.
     WriteDiscarded = 21,
     /// The write ran out of memory or disk space on the leader, and had no effect.

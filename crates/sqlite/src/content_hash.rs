@@ -23,6 +23,7 @@ use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::accounting::MemoryScope;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, to_sql_error};
@@ -237,6 +238,8 @@ impl ContentSnapshot {
         // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored
         // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
+        // The check evaluates generated columns and index expressions, which can need any amount of memory.
+        let _memory_scope = MemoryScope::for_read();
         match integrity::check_integrity(connection, CheckDepth::Indexes, 1) {
             Ok(IntegrityReport {
                 corruption,

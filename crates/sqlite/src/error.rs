@@ -7,7 +7,8 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rusqlite::ErrorCode;
+use protocol::error::SqlError;
+use rusqlite::{ErrorCode, ffi};
 
 /// Maximum number of table names in an error message.
 const TABLES_SHOWN_MAX: usize = 30;
@@ -91,6 +92,10 @@ pub enum Error {
         /// Describes the corruption.
         message: String,
     },
+    /// A write that is not in the log failed for a reason that other replicas might not reproduce, e.g. because SQLite
+    /// reported corruption. The caller must roll back the transaction and fail the write. The node keeps running.
+    #[error("{0}")]
+    Unrepeatable(SqlError),
     /// An I/O error outside SQLite.
     #[error("could not {what}")]
     Io {
@@ -161,6 +166,7 @@ impl Error {
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
+            | Self::Unrepeatable(_)
             | Self::Io { .. }
             | Self::Busy
             | Self::SnapshotExpired { .. }
@@ -187,6 +193,7 @@ impl Error {
             | Self::UnrecognizedFile { .. }
             | Self::CorruptFile { .. }
             | Self::CorruptDatabase { .. }
+            | Self::Unrepeatable(_)
             | Self::Busy
             | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
@@ -224,6 +231,7 @@ impl Error {
             | Self::MissingExtensions { .. }
             | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
+            | Self::Unrepeatable(_)
             | Self::Io { .. }
             | Self::Busy
             | Self::SnapshotExpired { .. }
@@ -265,10 +273,24 @@ fn available_tables_hint(tables: &[String]) -> String {
 pub fn sqlite_message(error: &rusqlite::Error) -> String {
     match error {
         rusqlite::Error::SqliteFailure(_, Some(message)) => message.clone(),
-        rusqlite::Error::SqliteFailure(code, None) => rusqlite::ffi::code_to_str(code.extended_code).to_owned(),
+        rusqlite::Error::SqliteFailure(code, None) => ffi::code_to_str(code.extended_code).to_owned(),
         rusqlite::Error::SqlInputError { msg, .. } => msg.clone(),
         other => other.to_string(),
     }
+}
+
+/// Returns whether SQLite's result `code` reports corruption.
+pub(crate) fn is_corruption_code(code: i32) -> bool {
+    matches!(code & 0xff, ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB)
+}
+
+/// Returns whether SQLite's result `code` is one that SQL text, a schema or a stored value causes, as opposed to the
+/// node's files and locks. For example, a generated column fails with `SQLITE_TOOBIG` in any statement that reads it.
+pub(crate) fn is_caused_by_sql(code: i32) -> bool {
+    matches!(
+        code & 0xff,
+        ffi::SQLITE_ERROR | ffi::SQLITE_TOOBIG | ffi::SQLITE_CONSTRAINT | ffi::SQLITE_MISMATCH | ffi::SQLITE_RANGE
+    )
 }
 
 /// Returns whether `error` means that disk space, memory or file descriptors ran out.

@@ -174,6 +174,7 @@ impl ForkPool {
             connection: Some(connection),
             run: TransactionRun::new(options.counters, options.is_read_only),
             limits: self.database.limits,
+            readers: Arc::clone(&self.readers),
             snapshot,
             has_ended: false,
             execution_time: Duration::ZERO,
@@ -282,6 +283,7 @@ impl ForkConnection {
         let reader = open_snapshot_reader(&path)?;
         let context = Arc::new(WriterContext::new(options));
         context.allows_savepoints.store(true, Ordering::Relaxed);
+        context.is_tentative.store(true, Ordering::Relaxed);
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
         let (snapshot, _) = take_snapshot(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
@@ -418,6 +420,8 @@ pub struct Fork {
     connection: Option<ForkConnection>,
     run: TransactionRun,
     limits: SqlLimits,
+    /// Receives reports of corruption.
+    readers: Arc<ReaderPool>,
     snapshot: Arc<ForkSnapshot>,
     /// Whether the transaction has ended, so that no more statements can run.
     has_ended: bool,
@@ -441,7 +445,7 @@ impl Fork {
     /// epoch, and `seed` determines the random numbers that the statement generates.
     ///
     /// A SQL error is an ordinary result. The transaction continues unless [`ForkStatementResult::ended_transaction`]
-    /// is set.
+    /// is set, as it is after SQLite has reported corruption.
     ///
     /// # Errors
     ///
@@ -469,10 +473,14 @@ impl Fork {
         };
         let started_at = Instant::now();
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
+        // The commit could not replay such a failure with the same result on every replica, so the transaction ends.
+        let outcome = outcome.or_else(|error| {
+            (connection.engine().attribute_to_statement(error)).map(ForkStatementResult::ending_transaction)
+        });
         let outcome = self.classify_outcome(outcome);
         let elapsed = started_at.elapsed();
         self.execution_time += elapsed;
-        if outcome.is_ok() {
+        if outcome.as_ref().is_ok_and(|result| !result.ended_transaction) {
             connection.record_run(&statement.sql, elapsed);
         }
         connection.cached_connection.reserve_retained_memory(&memory_scope);
@@ -522,6 +530,11 @@ impl Fork {
         }
         if let Some(message) = accounting::take_memory_error() {
             return Err(ForkError::LimitExceeded(message));
+        }
+        let take_flag =
+            |connection: &ForkConnection| (connection.context.has_seen_corruption).swap(false, Ordering::Relaxed);
+        if self.connection.as_ref().is_some_and(take_flag) {
+            self.readers.report_corruption();
         }
         outcome.map_err(ForkError::Node)
     }

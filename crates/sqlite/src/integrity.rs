@@ -3,8 +3,9 @@
 //! `PRAGMA integrity_check` also reports problems that are not corruption, such as a NULL in a column that was later
 //! declared NOT NULL. [`check_integrity`] filters those out.
 
-use rusqlite::{Connection, ErrorCode};
+use rusqlite::Connection;
 
+use crate::accounting;
 use crate::error;
 use crate::ffi::connection;
 
@@ -56,7 +57,8 @@ pub(crate) struct IntegrityReport {
 ///
 /// An intact file can contain rows that its current schema would reject, such as NULL in a column that later became NOT
 /// NULL, or numbers in a column that became TEXT. SQLite reports these as problems. The file can also need a collation,
-/// tokenizer or function that only its original application provides, which makes the whole check fail.
+/// tokenizer or function that only its original application provides, which makes the whole check fail. So does
+/// an error in a user's expression, e.g. in a generated column that was added after the rows were stored.
 ///
 /// ```text
 ///  full check ─┬─ problems ──► page and index problems are corruption; value problems are not
@@ -87,23 +89,16 @@ pub(crate) fn check_integrity(
         ignored_suffixes,
         corruption_max,
     };
-    let error = match check.check_whole_database() {
-        Err(error) if is_missing_feature_error(&error) => error,
-        report => return report,
-    };
-    // The whole-database check fails if even one table needs an unavailable feature, such as a custom tokenizer. Fall
-    // back to checking the tables one by one, and skip such tables.
+    let mut report = check.check_whole_database()?;
+    if report.skip_reason.is_none() || !report.corruption.is_empty() {
+        return Ok(report);
+    }
+    // The whole-database check fails if even one table cannot be checked. Fall back to checking the tables one by one,
+    // and skip such tables.
     let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
     let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
-    let mut report = IntegrityReport {
-        skip_reason: Some(error::sqlite_message(&error)),
-        ..IntegrityReport::default()
-    };
     for table in tables {
-        match check.run_pragma(&table) {
-            Err(error) if is_missing_feature_error(&error) => {}
-            result => report.corruption.extend(result?.corruption),
-        }
+        report.corruption.extend(check.run_pragma(&table)?.corruption);
     }
     report.corruption.truncate(corruption_max);
     Ok(report)
@@ -128,10 +123,21 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
     Ok(suffixes)
 }
 
-/// Returns whether `error` is the generic `SQLITE_ERROR`, which SQLite returns when a collation, tokenizer, module or
-/// function is unavailable. Such an error does not mean that the file is corrupt.
-fn is_missing_feature_error(error: &rusqlite::Error) -> bool {
-    error.sqlite_error_code() == Some(ErrorCode::Unknown)
+/// Returns the message of an `error` that the user's schema has caused, and that therefore does not mean that the file
+/// is corrupt. Either a collation, tokenizer, module or function is unavailable, or an expression has failed or has
+/// needed more memory than the caller's [`accounting::MemoryScope`] allows.
+///
+/// # Errors
+///
+/// Returns any other `error` unchanged.
+fn attribute_to_schema(error: rusqlite::Error) -> rusqlite::Result<String> {
+    if let Some(message) = accounting::take_memory_error() {
+        return Ok(message);
+    }
+    match error.sqlite_error() {
+        Some(known) if error::is_caused_by_sql(known.extended_code) => Ok(error::sqlite_message(&error)),
+        Some(_) | None => Err(error),
+    }
 }
 
 /// The parameters of one integrity check.
@@ -149,7 +155,10 @@ impl IntegrityCheck<'_> {
     fn check_whole_database(&self) -> rusqlite::Result<IntegrityReport> {
         let limit = self.corruption_max.max(PROBLEM_LIMIT_MIN);
         let report = self.run_pragma(&limit.to_string())?;
-        if report.ignored_count == 0 || report.corruption.len() + report.ignored_count < limit {
+        if report.ignored_count == 0
+            || report.skip_reason.is_some()
+            || report.corruption.len() + report.ignored_count < limit
+        {
             return Ok(report);
         }
         // SQLite stopped at its problem limit, and some of the reported problems were harmless. SQLite reports page
@@ -158,16 +167,28 @@ impl IntegrityCheck<'_> {
         self.run_pragma(&i32::MAX.to_string())
     }
 
-    /// Runs the PRAGMA with `argument`, which is a table name or a problem limit.
+    /// Runs the PRAGMA with `argument`, which is a table name or a problem limit. If the user's schema makes the PRAGMA
+    /// fail, returns the problems that were found until then. SQLite checks all pages before it evaluates expressions.
     fn run_pragma(&self, argument: &str) -> rusqlite::Result<IntegrityReport> {
+        let mut report = IntegrityReport::default();
+        if let Err(error) = self.collect_problems(argument, &mut report) {
+            report.skip_reason = Some(attribute_to_schema(error)?);
+        }
+        Ok(report)
+    }
+
+    fn collect_problems(&self, argument: &str, report: &mut IntegrityReport) -> rusqlite::Result<()> {
         let mut statement = self
             .connection
             .prepare(&format!("PRAGMA {}({argument})", self.pragma))?;
         let mut rows = statement.query([])?;
-        let mut report = IntegrityReport::default();
         while report.corruption.len() < self.corruption_max
             && let Some(row) = rows.next()?
         {
+            // An expression that was denied memory may have returned a wrong value, which would not match its index.
+            if accounting::was_denied_memory() {
+                break;
+            }
             let problem: String = row.get(0)?;
             if is_value_problem(&problem) || self.is_collation_problem(&problem) {
                 report.ignored_count += 1;
@@ -178,7 +199,8 @@ impl IntegrityCheck<'_> {
                 report.corruption.push(problem);
             }
         }
-        Ok(report)
+        report.skip_reason = accounting::take_memory_error();
+        Ok(())
     }
 
     /// Returns whether `problem` is a false report caused by searching an index with an unknown collation. A wrong
@@ -218,16 +240,14 @@ pub(crate) fn is_value_problem(problem: &str) -> bool {
         || problem.contains(" stores an imprecise floating-point value ")
 }
 
-/// Rebuilds every index whose collation is available.
+/// Rebuilds every index whose collation is available and whose expressions can be evaluated.
 pub(crate) fn reindex_all(connection: &Connection) -> rusqlite::Result<()> {
     let mut indexes = connection.prepare(SELECT_QUOTED_INDEX_NAMES)?;
     let indexes: Vec<String> = indexes.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     for index in indexes {
-        match connection.execute_batch(&format!("REINDEX main.{index}")) {
-            // The index needs a collation that only the application that created the database provides. Skip the index:
-            // SQLite rejects all writes to it, so Quorlite has never modified it.
-            Err(error) if is_missing_feature_error(&error) => {}
-            rebuilt => rebuilt?,
+        if let Err(error) = connection.execute_batch(&format!("REINDEX main.{index}")) {
+            let reason = attribute_to_schema(error)?;
+            tracing::warn!(index, reason, "could not rebuild index");
         }
     }
     Ok(())

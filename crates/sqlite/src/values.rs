@@ -205,8 +205,8 @@ impl CollectedRows {
     ///
     /// # Errors
     ///
-    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit, which happens identically on every replica. In an
-    /// interactive transaction's fork, the same error is also returned when the rows do not fit in memory.
+    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit. In an interactive transaction's fork, the same
+    /// error is also returned when the rows do not fit in memory.
     pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         let cells = execution.row()?;
         let cost: u64 = cells.iter().map(cell_memory_bytes).sum();

@@ -181,6 +181,11 @@ pub(crate) struct PublishedState {
     /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
     /// exactly those entries.
     pub mispredicted_batches: Arc<AtomicU64>,
+    /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
+    pub has_seen_corruption: Arc<AtomicBool>,
+    /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
+    /// database.
+    pub schema_changed_index: Arc<AtomicU64>,
 }
 
 /// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
@@ -307,6 +312,7 @@ impl Applier {
             *published.interrupt.lock() = self.interrupt_handle();
             let index = self.applied().position.map_or(0, |at| at.index);
             published.opened_at_index.store(index, Ordering::Relaxed);
+            published.schema_changed_index.store(index, Ordering::Relaxed);
         }
     }
 
@@ -318,6 +324,20 @@ impl Applier {
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
             published.captures_changes.store(captures, Ordering::Relaxed);
+            let writer = &self.database().writer;
+            if let Some(at) = writer.committed().applied.filter(|_| writer.has_changed_schema()) {
+                published.schema_changed_index.store(at.index, Ordering::Relaxed);
+            }
+        }
+        self.publish_corruption_flag();
+    }
+
+    /// Requests a verification if SQLite has reported corruption to a write.
+    pub(crate) fn publish_corruption_flag(&self) {
+        if let Some(published) = &self.published
+            && self.database().writer.take_corruption_flag()
+        {
+            published.has_seen_corruption.store(true, Ordering::Relaxed);
         }
     }
 

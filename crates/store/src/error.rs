@@ -108,6 +108,10 @@ pub enum Error {
     /// write.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
     WriteTooExpensive(String),
+    /// The leader discarded the write after an error that other replicas might not reproduce, e.g. because SQLite
+    /// reported corruption, and that could not be recorded as the result of one statement.
+    #[error("{0}; the write had no effect")]
+    WriteFailed(String),
     /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
     #[error(
         "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \
@@ -179,6 +183,7 @@ impl Error {
                 | Self::WriteCanceled
                 | Self::WriteExceedsMemoryLimit(_)
                 | Self::WriteTooExpensive(_)
+                | Self::WriteFailed(_)
                 | Self::WriteCrashes
         )
     }
@@ -215,6 +220,7 @@ impl Error {
             | Self::WriteCanceled
             | Self::WriteExceedsMemoryLimit(_)
             | Self::WriteTooExpensive(_)
+            | Self::WriteFailed(_)
             | Self::WriteCrashes
             | Self::TransactionConflict
             | Self::TransactionAborted(_)

@@ -19,6 +19,7 @@
 //!   correct. Without a majority, the nodes only raise an alarm.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
+//! * Corruption quarantines a node only if another copy is intact. Otherwise the node raises an alarm and keeps serving.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a verification confirms the received database.
@@ -47,8 +48,10 @@ use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
 use crate::environment::crash_guard::RequestCrash;
 use crate::error::{Error, error_chain};
+use crate::health::corruption::KnownCorruption;
 use crate::member::NodeId;
 
+mod corruption;
 #[cfg(test)]
 mod tests {
     mod health;
@@ -65,7 +68,10 @@ pub struct DatabaseHealth {
     pub quarantines: u64,
     /// The reason for the most recent quarantine, or empty if there was none.
     pub last_quarantine: String,
-    /// Number of divergence alarms that this process has raised.
+    /// The corruption that the latest verification found in this node's database, or `None` if it found none. Unless
+    /// the node is in quarantine, no intact copy is known. This state survives a restart.
+    pub corruption: Option<String>,
+    /// Number of divergence and corruption alarms that this process has raised.
     pub alarms: u64,
     /// The message of the most recent alarm.
     pub last_alarm: Option<String>,
@@ -95,9 +101,10 @@ const ALARM_HISTORY_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
+    pub corruption: KnownCorruption,
     pub pending_feed_reset: PendingFeedReset,
     pub state_hashes: Arc<StateHashes>,
-    /// Number of divergence alarms that this process has raised.
+    /// Number of divergence and corruption alarms that this process has raised.
     pub alarms: AtomicU64,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: AtomicU64,
@@ -177,6 +184,7 @@ impl ReplicaHealth {
         };
         Ok(Self {
             quarantine,
+            corruption: KnownCorruption::open(&config.dir)?,
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             is_suspect: AtomicBool::new(origin.is_some()),
             sqlite_version: config.sqlite_version.clone(),
@@ -244,6 +252,19 @@ impl ReplicaHealth {
     /// Logs, counts and stores a divergence alarm.
     pub(crate) fn raise_alarm(&self, text: String) {
         error!("replicas have diverged: {text}");
+        self.store_alarm(text);
+    }
+
+    /// Logs, counts and stores the alarm that this node's database has `problem`, and that no copy is intact.
+    pub(crate) fn raise_corruption_alarm(&self, problem: &str) {
+        const ALARM: &str = "database is corrupt and no reachable node has an intact copy";
+        const HINT: &str = "download a backup, then run REINDEX or DROP INDEX if an index is affected; see \
+                            docs/operations/disaster-recovery.md";
+        error!(problem, hint = HINT, "{ALARM}");
+        self.store_alarm(format!("{ALARM}: {problem}; {HINT}"));
+    }
+
+    fn store_alarm(&self, text: String) {
         self.alarms.fetch_add(1, Ordering::Relaxed);
         let alarms = &mut self.state.lock().alarms;
         if alarms.len() == ALARM_HISTORY_MAX {
@@ -269,6 +290,7 @@ impl ReplicaHealth {
             quarantine: self.quarantine.reason(),
             quarantines,
             last_quarantine,
+            corruption: self.corruption.problem(),
             alarms: self.alarms.load(Ordering::Relaxed),
             last_alarm,
             earlier_alarms: alarms.into(),
@@ -286,6 +308,11 @@ impl ReplicaHealth {
         if !self.is_suspect.swap(true, Ordering::Relaxed) {
             warn!(reason, "requesting verification on all nodes");
         }
+    }
+
+    /// Returns whether a verification is running on this node.
+    pub(crate) fn is_verifying(&self) -> bool {
+        self.is_verifying.load(Ordering::Acquire)
     }
 
     fn verification_priority(&self) -> BackgroundWork {
@@ -325,6 +352,10 @@ impl ReplicaHealth {
             // A received database is not independent evidence in a consistency check: it shares one vote with the node
             // that sent it until it is verified. Request a verification now.
             self.is_suspect.store(state.origin.is_some(), Ordering::Relaxed);
+        }
+        // A node that is not in quarantine had no intact copy to compare with, and may have received the same corruption.
+        if self.quarantine.is_active() {
+            self.corruption.clear();
         }
         if let Err(error) = self.quarantine.leave() {
             // The leftover quarantine file is harmless, because it refers to the previous generation.
@@ -795,6 +826,10 @@ impl Verification {
                 // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the
                 // content hash of a corrupt database without the failed check, and count that hash as a vote against
                 // intact nodes.
+                self.record_corruption(match &verified.integrity {
+                    IntegrityStatus::Corrupt(problem) => Some(problem.clone()),
+                    IntegrityStatus::Intact | IntegrityStatus::Unknown(_) => None,
+                });
                 match &verified.integrity {
                     IntegrityStatus::Intact => self.record_hash(HashKind::IntegrityCheck, INTACT),
                     IntegrityStatus::Corrupt(problem) => {
@@ -816,6 +851,7 @@ impl Verification {
                 );
             }
             Err(error) if error.is_corruption() => {
+                self.record_corruption(Some(error_chain(&error)));
                 self.record_hash(HashKind::IntegrityCheck, CORRUPT);
                 warn!(
                     index,
@@ -833,6 +869,16 @@ impl Verification {
             // The read transaction was canceled or expired, or the disk failed. Record no result, and rely on the next
             // verification.
             Err(error) => warn!(index, error = error_chain(&error), "could not verify database"),
+        }
+    }
+
+    fn record_corruption(&self, problem: Option<String>) {
+        if self.health.state_hashes.epoch() != self.epoch {
+            return;
+        }
+        match problem {
+            Some(problem) => self.health.corruption.record(problem),
+            None => self.health.corruption.clear(),
         }
     }
 

@@ -310,11 +310,12 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
     use MetricType::Gauge;
     let index = |hash: Option<StateHash>| hash.map_or(0, |hash| hash.index);
     #[rustfmt::skip]
-    let unlabeled: [(&str, MetricType, &str, u64); 6] = [
+    let unlabeled: [(&str, MetricType, &str, u64); 7] = [
+        ("quorlite_database_corrupt", Gauge, "1 if this node's database failed the integrity check of the latest verification.", health.corruption.is_some().into()),
         ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
         ("quorlite_quarantines_total", Counter, "Total number of times that this node was quarantined because its data was corrupt or had diverged.", health.quarantines),
         ("quorlite_divergence_alarms_total", Counter, "Total number of alarms that this node raised because it detected divergence between the databases of \
-             different nodes.", health.alarms),
+             different nodes, or corruption in every copy.", health.alarms),
         ("quorlite_resyncs_total", Counter, "Total number of resyncs that ended a quarantine.", health.resyncs),
         ("quorlite_effect_hash_index", Gauge, "Log index of the latest rolling hash of write effects, which is used to detect divergence.", index(health.effect)),
         ("quorlite_content_hash_index", Gauge, "Log index of the latest hash of the whole database, which is used to detect divergence.", index(health.content)),

@@ -651,6 +651,7 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
     json!({
         "quarantined": health.quarantine.is_some(),
         "reason": health.quarantine.as_deref().unwrap_or_default(),
+        "corruption": health.corruption.as_deref().unwrap_or_default(),
         "alarms": health.alarms,
         "last_alarm": health.last_alarm.as_deref().unwrap_or_default(),
         "quarantines": health.quarantines,

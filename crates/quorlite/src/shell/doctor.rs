@@ -40,6 +40,8 @@ struct NodeStatus {
     /// `None` if the node does not report them.
     disk: Option<(u64, u64)>,
     quarantine_reason: String,
+    /// The corruption that the node's latest verification found, or empty if it found none.
+    corruption: String,
     /// Offset of the node's clock from the local clock. The offset is positive if the node's clock is ahead.
     clock_offset_ms: Option<f64>,
     /// A log index, and the hash of the node's content at that index.
@@ -88,6 +90,7 @@ fn print_node_table(session: &mut Session, nodes: &[NodeStatus]) -> Result<(), C
         let health = match &node.error {
             Some(_) => "unreachable",
             None if !node.quarantine_reason.is_empty() => "quarantined",
+            None if !node.corruption.is_empty() => "corrupt",
             None if node.is_ready => "ready",
             None => "not ready",
         };
@@ -164,6 +167,7 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
             .unwrap_or("unknown reason")
             .clone_into(&mut node.quarantine_reason);
     }
+    (divergence["corruption"].as_str().unwrap_or_default()).clone_into(&mut node.corruption);
     let url = format!("{}/readyz", node.url);
     node.is_ready = client.send(&OutgoingRequest::get(&url))?.status() == StatusCode::OK;
     Ok(())
@@ -232,6 +236,12 @@ fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
                 "Node {id} is quarantined: {}. The node will resync from the leader automatically; use .nodes to \
                  check its state.",
                 node.quarantine_reason
+            ));
+        } else if !node.corruption.is_empty() {
+            found.push(format!(
+                "Node {id} has a corrupt database: {}. Download a backup with .backup, then run REINDEX or DROP INDEX \
+                 if an index is affected.",
+                node.corruption
             ));
         } else if !node.is_ready && has_leader {
             found.push(format!(

@@ -1,9 +1,12 @@
-//! Tests that a consistency check detects a corrupt database page, and that the node is quarantined and resynced.
+//! Tests that a consistency check detects corruption, and that the node resyncs or, without an intact copy, keeps
+//! serving.
 
 use std::path::Path;
 
+use serde_json::json;
+
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, assert_same_content};
+use crate::support::server::{Addresses, TestServer, assert_same_content, temp_data_dir};
 
 /// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
 const MARKER: &[u8] = b"a needle that is longer than chance";
@@ -95,4 +98,34 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
     cluster.nodes.push(third);
     assert_same_content(&cluster.nodes).await;
     assert!(!cluster.dir(2).join("quarantine").exists());
+}
+
+#[tokio::test]
+async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    let schema = json!([
+        "CREATE TABLE job(id INTEGER PRIMARY KEY, status TEXT)",
+        "CREATE INDEX open_job ON job(status) WHERE status <> \"done\"",
+        "INSERT INTO job VALUES(1, 'new'), (2, 'done')",
+        "ALTER TABLE job ADD COLUMN done INTEGER DEFAULT 0",
+    ]);
+    node.post_text("/db/execute", &schema.to_string()).await;
+    let delete = r#"["DELETE FROM job WHERE id = 2"]"#;
+    let failed = node.post("/db/execute", delete).await.json();
+    assert_eq!(failed["results"][0]["error"], "database disk image is malformed");
+
+    let status = "/status?key=store.divergence";
+    let alarmed = node.wait_for(status, |response| response.json()["alarms"] == 1).await;
+    assert_eq!(alarmed.json()["corruption"], "row 2 missing from index open_job");
+    assert!(node.get("/metrics").await.body.contains("quorlite_database_corrupt 1"));
+    for target in ["/readyz", "/db/backup?fmt=sql"] {
+        assert_eq!(node.get(target).await.status, 200, "{target}");
+    }
+    assert!(node.download("/db/backup").await.starts_with(b"SQLite format 3"));
+
+    node.post_text("/db/execute", r#"["REINDEX open_job"]"#).await;
+    let deleted = node.post("/db/execute", delete).await.json();
+    assert_eq!(deleted["results"][0]["rows_affected"], 1);
+    (node.wait_for(status, |response| response.json()["corruption"] == "")).await;
 }

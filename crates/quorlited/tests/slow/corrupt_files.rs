@@ -10,7 +10,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
+use crate::support::server::{Addresses, TestResponse, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Number of files to try if `HOSTILE_FILES` is not set.
 const DEFAULT_FILE_COUNT: u64 = 24;
@@ -133,7 +133,7 @@ async fn cluster_rejects_a_file_with_a_corrupt_index() {
 }
 
 #[tokio::test]
-async fn single_node_with_a_corrupt_index_suggests_a_working_repair() {
+async fn single_node_with_a_corrupt_index_keeps_running_and_can_be_repaired_offline() {
     let (_temp_dir, dir) = temp_data_dir();
     let addresses = Addresses::free();
     let server = TestServer::spawn(&dir, &addresses, &[]);
@@ -144,27 +144,21 @@ async fn single_node_with_a_corrupt_index_suggests_a_working_repair() {
     server.stop().await;
     corrupt_index(&Connection::open(database_path(&dir)).unwrap());
 
-    let mut server = TestServer::spawn(&dir, &addresses, &[]);
+    let server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    // The write hits the corrupt index and stops the node, so the request may get no response.
     let delete = r#"["DELETE FROM t WHERE id=50"]"#;
-    server
-        .try_send(hyper::Method::POST, "/db/execute", &[], delete)
-        .await
-        .ok();
-    assert_eq!(server.wait_for_exit().await.code(), Some(1));
-    let log = server.log();
-    assert!(
-        log.contains("back up the data directory") && log.contains("quorlited check --reindex"),
-        "{log}"
-    );
+    let failed = server.post_text("/db/execute", delete).await;
+    assert!(failed.contains("database disk image is malformed"), "{failed}");
+    server.wait_for_log("no reachable node has an intact copy").await;
+    server.stop().await;
 
     let (code, out, output) = run_quorlited(&["check", "--reindex", dir.to_str().unwrap()]);
     assert_eq!(code, Some(0), "{out}{output}");
     assert!(output.contains("rebuilt the indexes"), "{output}");
     let server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    // The failed DELETE never reached the Raft log, so the row still exists.
+    let is_repaired = |response: &TestResponse| response.json()["corruption"] == "";
+    server.wait_for("/status?key=store.divergence", is_repaired).await;
     let deleted = server.post_text("/db/execute", delete).await;
     assert!(deleted.contains(r#""rows_affected":1"#), "{deleted}");
 }

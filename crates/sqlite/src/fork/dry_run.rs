@@ -45,8 +45,11 @@ impl Fork {
                 AttemptOutcome::RolledBack(retry_state) => retry_state,
                 AttemptOutcome::NeedsSavepoints => unreachable!("every statement already ran in a savepoint"),
             };
-            // A statement such as INSERT OR ROLLBACK has rolled back the transaction. As the writer does, run the
-            // request again from the start, and skip that statement.
+            // A statement such as INSERT OR ROLLBACK has rolled back the transaction, or has found corruption. As the
+            // writer does, run the request again from the start, and skip that statement.
+            if !engine.is_rolled_back() {
+                engine.run_internal("ROLLBACK")?;
+            }
             engine.apply_settings(settings)?;
             engine.run_internal("BEGIN")?;
             engine.reload_schema(StatementFlags::SCHEMA)?;

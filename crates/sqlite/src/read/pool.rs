@@ -211,6 +211,11 @@ impl ReaderPool {
         self.current_pool().generation.clone()
     }
 
+    /// Records that SQLite has reported corruption to a fork.
+    pub(crate) fn report_corruption(&self) {
+        self.current_pool().statement_profiles.report_corruption();
+    }
+
     /// Returns whether SQLite has reported a corrupt page to a reader of the current generation since the last call.
     pub fn take_corruption_flag(&self) -> bool {
         self.current_pool().statement_profiles.take_corruption_flag()

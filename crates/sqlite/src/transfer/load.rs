@@ -175,10 +175,9 @@ impl Drop for DatabaseUpload {
 /// Checks that the file at `path` is safe to use as the database on every replica. No other connection may have the
 /// file open. Calls `should_continue` periodically, and stops early if that returns `false`.
 ///
-/// A replica with a corrupt page or index stops at the first write that encounters the corruption. All replicas would
-/// have the same corruption, so the whole cluster would stop. This function therefore runs SQLite's full integrity
-/// check, which reads the whole file and looks up each row in each index. The file is not modified, except that it is
-/// switched to rollback journal mode.
+/// All replicas would have the same corruption as the file, and none could resync from an intact copy. This function
+/// therefore runs SQLite's full integrity check, which reads the whole file and looks up each row in each index. The
+/// file is not modified, except that it is switched to rollback journal mode.
 ///
 /// # Errors
 ///
@@ -197,6 +196,8 @@ pub fn validate(
     // Rows that violate a CHECK constraint are not corruption. The database's owner may have stored them deliberately.
     open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
     connection::use_placeholder_collations(&connection);
+    // The check evaluates generated columns and index expressions, which can need any amount of memory.
+    let memory_scope = accounting::MemoryScope::for_read();
     let checked = integrity::check_integrity(&connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {
@@ -205,6 +206,7 @@ pub fn validate(
             _ => classify_error(error),
         }
     })?;
+    drop(memory_scope);
     if let Some(problem) = checked.corruption.into_iter().next() {
         return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
     }

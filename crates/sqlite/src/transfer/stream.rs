@@ -30,6 +30,7 @@ use std::path::Path;
 use protocol::Position;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::disk::{self, IncrementalSync, ScratchDir, TemporaryFile, create_unlinked_file};
 use crate::error::Error;
@@ -577,8 +578,12 @@ impl DatabaseReceiver {
 fn verify_database(database: &Path, position: Option<Position>, options: &DatabaseOptions) -> Result<(), Error> {
     let connection = open::open_reader(database, options)?;
     connection::use_placeholder_collations(&connection);
+    open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
+    // The check evaluates generated columns, which can need any amount of memory.
+    let memory_scope = accounting::MemoryScope::for_read();
     let checked = integrity::check_integrity(&connection, CheckDepth::Pages, 1)
         .map_err(Error::sqlite("check a received database"))?;
+    drop(memory_scope);
     if let Some(problem) = checked.corruption.into_iter().next() {
         return Err(Error::Transfer(problem));
     }

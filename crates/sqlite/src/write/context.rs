@@ -91,6 +91,10 @@ pub(crate) struct WriterContext {
     requested_settings: AtomicU8,
     /// Set while an internal statement is being prepared or executed. The authorizer then allows everything.
     pub(crate) is_internal: AtomicBool,
+    /// Set while the statements are not in the log, i.e. in a fork, and on the leader before it proposes them.
+    pub(crate) is_tentative: AtomicBool,
+    /// Set when SQLite has reported corruption on this connection.
+    pub(crate) has_seen_corruption: AtomicBool,
     /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
     pub(crate) allows_savepoints: AtomicBool,
     /// Set during VACUUM, so that the authorizer allows the statements that VACUUM runs.
@@ -222,6 +226,8 @@ impl WriterContext {
             settings: AtomicU8::new(settings.0),
             requested_settings: AtomicU8::new(settings.0),
             is_internal: AtomicBool::new(false),
+            is_tentative: AtomicBool::new(false),
+            has_seen_corruption: AtomicBool::new(false),
             allows_savepoints: AtomicBool::new(false),
             is_vacuuming: AtomicBool::new(false),
             is_preparing: AtomicBool::new(false),

@@ -7,6 +7,11 @@
 //! statement's result. A disk error happens on only one node, and recording it as a result would make the replicas
 //! diverge. Such an error is a *node failure*, which stops the node from applying entries. Many functions in `write`
 //! therefore return a nested `Result`: the outer error is a node failure, and the inner error belongs to the statement.
+//!
+//! Corruption can be of either kind. A bad disk corrupts one replica, but SQL can also leave a stale index on all of
+//! them. While a write is *tentative*, i.e. not in the log, such a failure is [`Error::Unrepeatable`]: it fails the
+//! statement, and no replica executes that statement again. A committed entry therefore contains only statements that
+//! found no corruption on the leader, and a replica on which one of them does has a bad copy.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -19,10 +24,9 @@ use sql_syntax::Setting;
 use crate::accounting;
 use crate::complexity;
 use crate::disk;
-use crate::error::Error;
+use crate::error::{self, Error};
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::identifier;
-use crate::integrity::{self, CheckDepth};
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::LengthLimitGuard;
 use crate::opened_tables::TableNames;
@@ -245,7 +249,8 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Returns the disk or memory failure that the VFS or the allocator recorded, if any. Otherwise returns
-    /// [`Error::CorruptDatabase`] if the database is corrupt, or [`Error::NodeFailure`].
+    /// [`Error::CorruptDatabase`] if the database is corrupt, [`Error::Unrepeatable`] if a tentative write may have
+    /// caused the error, or [`Error::NodeFailure`].
     pub(crate) fn run_internal_operation<T>(
         &self,
         what: impl std::fmt::Display,
@@ -258,19 +263,22 @@ impl<'a> Engine<'a> {
             }
             let is_duplicate_key =
                 [ffi::SQLITE_CONSTRAINT_PRIMARYKEY, ffi::SQLITE_CONSTRAINT_UNIQUE].contains(&error.code);
-            let (code, message) = (error.primary_code(), error.message);
-            match code {
-                // System tables can be corrupt like any other table. It is also possible that an earlier user statement
-                // hit corruption that the integrity check does not detect. SQLite then rejects every later write in the
-                // transaction.
-                ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Error::CorruptDatabase { what, message },
-                // An internal INSERT always uses a new key, e.g. the current log index. If the key exists, the system
-                // table contains rows that the log never wrote, e.g. after the disk wrote a page at the wrong offset.
-                _ if is_duplicate_key || self.without_authorizer(system_tables::has_corrupt_definition) => {
-                    Error::CorruptDatabase { what, message }
-                }
-                _ => Error::NodeFailure { what, message },
+            // An internal INSERT always uses a new key, e.g. the current log index. If the key exists, the system table
+            // contains rows that the log never wrote, e.g. after the disk wrote a page at the wrong offset.
+            let is_corrupt = error::is_corruption_code(error.code)
+                || is_duplicate_key
+                || self.without_authorizer(system_tables::has_corrupt_definition);
+            let (code, message) = (error.code, error.message);
+            if is_corrupt {
+                self.context.has_seen_corruption.store(true, Relaxed);
+                return Error::CorruptDatabase { what, message };
             }
+            // Internal statements read the user's schema, and can therefore fail because of what the write has added to
+            // it. No allocation has failed here, so the same applies to `SQLITE_NOMEM`.
+            if self.is_tentative() && (error::is_caused_by_sql(code) || code == ffi::SQLITE_NOMEM) {
+                return Error::Unrepeatable(SqlError::with_code(code, format!("could not {what}: {message}")));
+            }
+            Error::NodeFailure { what, message }
         })
     }
 
@@ -547,7 +555,8 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Fails if the VFS or the allocator recorded a failure, the database is corrupt, or another process has locked the
-    /// database. Returns [`Error::Interrupted`] after an interrupt, whatever SQLite has reported.
+    /// database. Returns [`Error::Interrupted`] after an interrupt, whatever SQLite has reported. Corruption is
+    /// [`Error::Unrepeatable`] in a tentative write.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
         if self.context.interrupt.is_requested() {
@@ -558,30 +567,52 @@ impl<'a> Engine<'a> {
                 what: "run a statement".to_owned(),
                 message: format!("{}: the database is in use by another process", error.message),
             }),
-            // A database imported from a file can contain an invalid virtual table or `sqlite_sequence` table. Every
-            // replica has the same content and reports the same error, so the error is an ordinary result.
-            _ if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) => Ok(()),
-            ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => self.confirm_corruption(error),
+            _ if error::is_corruption_code(error.code) => self.classify_corruption(error),
             _ => Ok(()),
         }
     }
 
-    /// Runs an integrity check to confirm a corruption error reported by SQLite. Fails with [`Error::CorruptDatabase`]
-    /// unless the check finds the database intact.
-    ///
-    /// Users can trigger the same error on an intact database, e.g. by writing garbage to the statistics tables. Every
-    /// replica then returns that error, so it is an ordinary result.
-    fn confirm_corruption(&self, error: &SqlError) -> Result<(), Error> {
-        let checked = self.without_authorizer(|cached_connection| {
-            integrity::check_integrity(cached_connection.connection(), CheckDepth::Indexes, 1)
-        });
-        let corruption = checked.map(|checked| checked.corruption);
-        match corruption {
-            Ok(corruption) if corruption.is_empty() => Ok(()),
-            corruption => Err(Error::CorruptDatabase {
-                what: "read the database".to_owned(),
-                message: format!("{}: {}", error.message, corruption.unwrap_or_default().join("; ")),
-            }),
+    fn classify_corruption(&self, error: &SqlError) -> Result<(), Error> {
+        self.context.has_seen_corruption.store(true, Relaxed);
+        if self.is_tentative() {
+            return Err(Error::Unrepeatable(error.clone()));
         }
+        // SQL can make a virtual table inconsistent, and a virtual table writes during COMMIT, which the leader cannot
+        // try in advance. Every replica then reports the same error, so these codes must not quarantine a node.
+        if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) {
+            return Ok(());
+        }
+        Err(Error::CorruptDatabase {
+            what: "read the database".to_owned(),
+            message: error.message.clone(),
+        })
+    }
+
+    /// Returns whether the running statements are not in the log, so that they can still be failed.
+    pub(crate) fn is_tentative(&self) -> bool {
+        self.context.is_tentative.load(Relaxed)
+    }
+
+    /// Converts `error` to the error of the running statement, if the statement is tentative and may have caused it.
+    /// The caller must then roll back the whole transaction, in which SQLite may reject all further writes.
+    ///
+    /// # Errors
+    ///
+    /// Returns any other `error` unchanged.
+    pub(crate) fn attribute_to_statement(&self, error: Error) -> Result<SqlError, Error> {
+        match error {
+            Error::Unrepeatable(error) => Ok(error),
+            Error::CorruptDatabase { message, .. } if self.is_tentative() => {
+                self.context.has_seen_corruption.store(true, Relaxed);
+                Ok(SqlError::with_code(ffi::SQLITE_CORRUPT, message))
+            }
+            error => Err(error),
+        }
+    }
+
+    /// Checks that SQLite still allows writes in the current transaction. It does not after `SQLITE_CORRUPT`, even if
+    /// that error occurred in a nested statement and was never reported.
+    pub(crate) fn check_writable(&self) -> Result<(), Error> {
+        self.run_internal(RESET_CHANGES_SQL)
     }
 }

@@ -22,6 +22,9 @@
 //! * SQLite can roll back the whole transaction, e.g. for `INSERT OR ROLLBACK` ([`AttemptOutcome::RolledBack`]). The
 //!   caller then retries the entry in its own transaction. The retry skips the failed unit and reuses its recorded
 //!   result.
+//! * On the leader, a unit can fail for a reason that other replicas might not reproduce, e.g. corruption. The entry is
+//!   retried in the same way, and the leader also adds the result to the entry as a [`RecordedFailure`], so that every
+//!   replica skips the unit.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -30,8 +33,8 @@ use std::time::Instant;
 use protocol::error::SQLITE_MISUSE;
 use protocol::fault;
 use protocol::request::{
-    OutcomeKind, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value, WriteCounters,
-    WriteReply, WriteRequest,
+    OutcomeKind, RecordedFailure, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value,
+    WriteCounters, WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -62,6 +65,9 @@ const CONDITION_FAILED: &str = "condition_failed";
 /// The error for an SQL string or atomic request that ends with its transaction still open.
 pub(super) const MISSING_COMMIT_MESSAGE: &str = "BEGIN without COMMIT: the transaction was rolled back; send the whole transaction in one request, or use \
      /db/transaction";
+
+/// Maximum length of the error message in a [`RecordedFailure`], which is stored in the log.
+const RECORDED_MESSAGE_BYTES_MAX: usize = 256;
 
 /// The result of an executed entry.
 pub struct ExecutedEntry {
@@ -102,6 +108,16 @@ pub struct RetryState {
     pub(super) rolled_back_units: BTreeMap<usize, RolledBackUnit>,
     /// The result of the whole entry, if it is already known. The retry then executes nothing.
     pub(super) finished: Option<Box<FinishedEntry>>,
+    /// The failure that ended the last attempt, if other replicas might not reproduce it.
+    pub(super) unrepeatable_failure: Option<Box<RecordedFailure>>,
+}
+
+impl RetryState {
+    /// Takes the failure that ended the last attempt, if other replicas might not reproduce it. The leader must add it
+    /// to [`WriteRequest::recorded_failures`] before it proposes the request.
+    pub fn take_unrepeatable_failure(&mut self) -> Option<RecordedFailure> {
+        self.unrepeatable_failure.take().map(|failure| *failure)
+    }
 }
 
 /// The result of a unit (one SQL string) that made SQLite roll back the transaction, and the execution state that a
@@ -134,6 +150,8 @@ pub(crate) struct EntryExecutor<'a> {
     /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
     reply_bytes_left: u64,
+    /// Set while the rows of the running statement do not count toward the reply size limit.
+    is_exempt_from_reply_limit: bool,
     /// Set when a result was truncated because the reply exceeded its size limit.
     pub(super) reply_truncated: bool,
     /// The union of the flags of all statements so far.
@@ -303,6 +321,7 @@ impl<'a> EntryExecutor<'a> {
             changes: 0,
             changed_rows: 0,
             reply_bytes_left: limits.reply_bytes_max,
+            is_exempt_from_reply_limit: false,
             reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
@@ -326,14 +345,20 @@ impl<'a> EntryExecutor<'a> {
         if atomic {
             self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
         }
+        for failure in &self.request.recorded_failures {
+            self.skip_in_later_attempts(failure, &mut retry_state);
+        }
         let mut failed = false;
         let mut unmet_condition_reply = None;
         for (position, text) in units.iter().enumerate().filter(|(_, text)| !text.sql.is_empty()) {
-            if let Some(unit_result) = retry_state.rolled_back_units.get(&position) {
-                self.restore_unit(unit_result)?;
-                continue;
-            }
-            match self.run_unit(text, atomic)? {
+            let outcome = match retry_state.rolled_back_units.get(&position) {
+                Some(unit_result) => self.restore_unit(unit_result).map(|()| UnitOutcome::Failed)?,
+                None => match self.run_unit(text, atomic) {
+                    Ok(outcome) => outcome,
+                    Err(error) => return self.record_unrepeatable_failure(position, error, retry_state),
+                },
+            };
+            match outcome {
                 UnitOutcome::Done => unmet_condition_reply = self.check_row_condition(position, text),
                 UnitOutcome::Failed => failed = atomic,
                 UnitOutcome::NeedsSavepoints => return Ok(AttemptOutcome::NeedsSavepoints),
@@ -445,6 +470,41 @@ impl<'a> EntryExecutor<'a> {
             retry_state.rolled_back_units.insert(position, unit_result);
         }
         Ok(AttemptOutcome::RolledBack(retry_state))
+    }
+
+    /// Ends an attempt in which the unit at `position` failed with `error`, or returns `error` if it is a node failure.
+    fn record_unrepeatable_failure(
+        &self,
+        position: usize,
+        error: Error,
+        mut retry_state: RetryState,
+    ) -> Result<AttemptOutcome, Error> {
+        let error = self.engine.attribute_to_statement(error)?;
+        let random_position = self.engine.context.callbacks.random_position();
+        let failure = RecordedFailure {
+            position: position as u64,
+            error: error.truncated(RECORDED_MESSAGE_BYTES_MAX),
+            counters: self.counters(),
+            random_position: u64::try_from(random_position).unwrap_or(u64::MAX),
+            settings: self.engine.context.settings().0.into(),
+        };
+        self.skip_in_later_attempts(&failure, &mut retry_state);
+        retry_state.unrepeatable_failure = Some(Box::new(failure));
+        Ok(AttemptOutcome::RolledBack(retry_state))
+    }
+
+    /// Makes `failure` the result of its unit, so that the unit is not executed.
+    fn skip_in_later_attempts(&self, failure: &RecordedFailure, retry_state: &mut RetryState) {
+        let unit_result = RolledBackUnit {
+            outcome: StatementResult {
+                counters: self.request.session.map(|_| failure.counters),
+                ..StatementResult::new(OutcomeKind::Error(failure.error.clone()))
+            },
+            counters: failure.counters,
+            random_position: failure.random_position.into(),
+            settings: EnabledSettings(failure.settings as u8),
+        };
+        (retry_state.rolled_back_units).insert(failure.position as usize, unit_result);
     }
 
     /// Restores a unit's result and execution state from an earlier attempt.
@@ -639,6 +699,17 @@ impl<'a> EntryExecutor<'a> {
         output
     }
 
+    /// Records whether the result of the statement that is about to run can differ between nodes.
+    ///
+    /// The size of such a result must not decide whether a statement exceeds the reply size limit on one replica but
+    /// not on another (invariant D3). It therefore counts only while the write is tentative, and exceeding the limit is
+    /// then [`Error::Unrepeatable`]. A statement that fitted on the leader also fits on every other replica, where at
+    /// least as much of the limit is left.
+    pub(super) fn track_node_local_result(&mut self, info: StatementProperties) {
+        self.is_node_local |= info.is_node_local();
+        self.is_exempt_from_reply_limit = info.is_node_local() && !self.engine.is_tentative();
+    }
+
     /// Binds one statement and steps it to completion.
     pub(super) fn run_statement(
         &mut self,
@@ -668,12 +739,17 @@ impl<'a> EntryExecutor<'a> {
         bindings.bind(&mut execution)?;
         self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
+        let mut unlimited = u64::MAX;
+        let bytes_left = match self.is_exempt_from_reply_limit {
+            true => &mut unlimited,
+            false => &mut self.reply_bytes_left,
+        };
         let step_result = loop {
             match execution.step() {
                 Ok(StepStatus::Done) => break Ok(()),
                 Ok(StepStatus::Row) => {
                     if let Some(rows) = &mut rows
-                        && let Err(error) = rows.append(&mut execution, &mut self.reply_bytes_left)
+                        && let Err(error) = rows.append(&mut execution, bytes_left)
                     {
                         self.reply_truncated = true;
                         break Err(error);
@@ -683,7 +759,7 @@ impl<'a> EntryExecutor<'a> {
             }
         };
         self.engine.end_statement();
-        let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
+        let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, bytes_left);
         let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
         self.reply_truncated |= columns_result.is_err();
         drop(execution);
@@ -720,6 +796,9 @@ impl<'a> EntryExecutor<'a> {
     /// the statement's error, with a more specific message if the authorizer caused the failure.
     pub(super) fn classify_failure(&mut self, mut failure: StatementFailure) -> Result<StatementOutcome, Error> {
         self.engine.check_node_failure(&failure.error)?;
+        if self.reply_truncated && self.is_node_local && self.engine.is_tentative() {
+            return Err(Error::Unrepeatable(failure.error));
+        }
         let context = self.engine.context;
         if let Some(reason) = context.take_denial_reason() {
             failure.error.message = reason.to_owned();

@@ -105,7 +105,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<StatementOutcome, Error> {
         let (engine, flags) = (self.engine, info.flags);
         self.flags = self.flags.union(flags);
-        self.is_node_local |= info.is_node_local();
+        self.track_node_local_result(info);
         if flags.has(StatementFlags::SCHEMA) && engine.schema_uses_like()? {
             self.flags = self.flags.union(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
         }

@@ -30,7 +30,8 @@ use prost::Message;
 use protocol::entry::TransactionCommit;
 use protocol::fault;
 use protocol::request::{
-    RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
+    OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply,
+    WriteRequest,
 };
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
@@ -80,6 +81,20 @@ pub struct ForkStatementResult {
     pub has_written: bool,
     /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
     pub ended_transaction: bool,
+}
+
+impl ForkStatementResult {
+    /// Returns the result of a statement that failed with `error`, and after which the transaction cannot commit.
+    pub(crate) fn ending_transaction(error: SqlError) -> Self {
+        Self {
+            result: StatementResult::new(OutcomeKind::Error(error)),
+            digest: [0; 16],
+            can_skip: false,
+            requires_unchanged: true,
+            has_written: false,
+            ended_transaction: true,
+        }
+    }
 }
 
 /// A statement in a transaction, with the timestamp and random seed that make it deterministic.

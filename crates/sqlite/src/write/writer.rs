@@ -31,7 +31,7 @@ use sql_syntax::Setting;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::disk;
-use crate::error::Error;
+use crate::error::{self, Error};
 use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, CheckpointProgress};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
@@ -248,6 +248,33 @@ impl DatabaseWriter {
         self.limits.entry_memory_max = bytes_max;
     }
 
+    /// Sets whether the subsequent writes are tentative, i.e. not in the log yet. If such a write finds corruption, it
+    /// fails with [`Error::Unrepeatable`], or [`Self::run`] requests a retry without the failed statement; see
+    /// [`RetryState::take_unrepeatable_failure`].
+    pub fn set_tentative(&mut self, is_tentative: bool) {
+        fault!(QuarantineOnStatementCorruption, return);
+        self.context.is_tentative.store(is_tentative, Relaxed);
+    }
+
+    /// Returns whether SQLite has reported corruption since the last call.
+    pub fn take_corruption_flag(&self) -> bool {
+        self.context.has_seen_corruption.swap(false, Relaxed)
+    }
+
+    /// Returns whether the current or last transaction ran a schema statement, such as REINDEX or DROP INDEX.
+    pub fn has_changed_schema(&self) -> bool {
+        self.context.schema_changed.load(Relaxed)
+    }
+
+    /// Checks that no statement has left the transaction in a state in which [`Self::commit`] cannot write.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::CorruptDatabase`] if SQLite has found corruption in this transaction.
+    pub fn check_writable(&self) -> Result<(), Error> {
+        self.engine().check_writable()
+    }
+
     /// Returns whether the current transaction has outgrown the page cache and written pages to the WAL.
     pub fn is_large_transaction(&self) -> bool {
         connection::has_spilled(self.cached_connection.connection())
@@ -375,20 +402,18 @@ impl DatabaseWriter {
         let mut effect_hash = EffectHash::new(self.state.effect);
         let mut outcomes = Vec::new();
         for text in request.statements.iter().filter(|text| !text.sql.is_empty()) {
-            let kind = match self.run_vacuum(&text.sql)? {
-                Ok(()) => {
-                    let changes = WriteCounters {
-                        last_insert_id: self.state.last_rowid,
-                        rows_affected: self.state.changes,
-                    };
-                    effect_hash.add_changes(&changes);
-                    OutcomeKind::Changes(changes)
-                }
-                Err(error) => {
-                    effect_hash.add_error(error.primary_code());
-                    OutcomeKind::Error(error)
-                }
+            let changes = WriteCounters {
+                last_insert_id: self.state.last_rowid,
+                rows_affected: self.state.changes,
             };
+            let result = self.run_vacuum(&text.sql)?;
+            match &result {
+                Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
+                // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
+                // replica before the verification has finished.
+                Ok(()) | Err(_) => effect_hash.add_changes(&changes),
+            }
+            let kind = result.map_or_else(OutcomeKind::Error, |()| OutcomeKind::Changes(changes));
             outcomes.push(StatementResult::new(kind));
         }
         Ok(ExecutedEntry {
@@ -424,8 +449,8 @@ impl DatabaseWriter {
         if let Err(error) = hooks::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
             return Ok(Err(error));
         }
-        // The commit succeeded, so SQLite recovered from any allocation or file creation that failed during the
-        // transaction. Clear the recorded failure.
+        // The commit succeeded, so SQLite recovered from any allocation or file creation that failed since the last
+        // write ended. Clear the recorded failure.
         disk::take_exhaustion();
         disk::check_failure("commit")?;
         self.committed = self.state.clone();
@@ -438,6 +463,8 @@ impl DatabaseWriter {
     /// the settings.
     pub fn rollback(&mut self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
+        // A failure may have interrupted a direct change of `sqlite_schema`.
+        self.engine().set_schema_writable(false)?;
         if !self.engine().is_rolled_back() {
             self.engine().run_internal("ROLLBACK")?;
         }
@@ -659,8 +686,14 @@ impl DatabaseWriter {
         let result = run_vacuum_statement(engine, sql);
         drop(length_guard);
         self.context.is_vacuuming.store(false, Relaxed);
-        if let Err(error) = &result {
-            engine.check_node_failure(error)?;
+        // The leader cannot try a VACUUM in advance, so corruption may be found on every replica. The VACUUM then only
+        // fails, and the verification decides which replicas are quarantined.
+        match result
+            .as_ref()
+            .map_or_else(|error| engine.check_node_failure(error), |()| Ok(()))
+        {
+            Err(Error::CorruptDatabase { .. }) => {}
+            checked => checked?,
         }
         engine.reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
         Ok(result.map_err(|mut error| {

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 use memory::Share;
 use protocol::entry::{Command, CommandAction, LoadFormat};
-use protocol::request::WriteReply;
+use protocol::request::{RecordedFailure, WriteReply};
 use protocol::{Position, fault};
 use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
@@ -24,6 +24,9 @@ use crate::apply::load::{LoadOutcome, as_load};
 use crate::apply::{
     Applier, CommitOutcome, Entry, EntryBody, EntryOutcome, REPLIES_BYTES_MAX, as_write, reconfigures_connection,
 };
+
+/// Maximum number of [`RecordedFailure`]s in an entry. Each one takes another attempt, and up to 300 bytes in the log.
+const RECORDED_FAILURES_MAX: usize = 1024;
 
 /// The entries whose effects are in the open SQLite transaction, and their replies.
 #[derive(Default)]
@@ -97,7 +100,7 @@ impl Applier {
     /// # Errors
     ///
     /// See [`Self::apply`]. After an error or an interrupt, the caller must discard the batch.
-    pub(crate) fn execute_ahead(&mut self, entry: Entry, memory_bytes_max: i64) -> Result<BatchStep, Error> {
+    pub(crate) fn execute_ahead(&mut self, mut entry: Entry, memory_bytes_max: i64) -> Result<BatchStep, Error> {
         if entry.runs_client_sql() {
             self.options.extensions.check_none_missing()?;
         }
@@ -112,10 +115,13 @@ impl Applier {
         // entry must be applied, so it may exceed that budget.
         let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
         writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
+        writer.set_tentative(true);
         let started_at = Instant::now();
-        let reply = self.execute_with_retries(&entry);
+        let reply = self.execute_with_retries(&mut entry);
         self.record_apply_time(started_at);
-        self.database_mut().writer.set_memory_limit(own_limit);
+        let writer = &mut self.database_mut().writer;
+        writer.set_tentative(false);
+        writer.set_memory_limit(own_limit);
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);
         };
@@ -132,22 +138,23 @@ impl Applier {
     }
 
     /// Sets [`Command::has_error`] in the last entry of the open batch if that entry returned an error. Returns the
-    /// updated command, which the caller must propose instead of the original, so that the batch matches the log.
+    /// entry's command, which may also have gained [`RecordedFailure`]s. The caller must propose it instead of the
+    /// original, so that the batch matches the log.
     pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
         let batch = self.open_batch.as_mut()?;
         let (EntryBody::Command(command), reply) = (&mut batch.entries.last_mut()?.body, batch.replies.last()?) else {
             return None;
         };
         let has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
-        has_error.then(|| {
+        if has_error {
             Arc::make_mut(command).has_error = true;
-            Arc::clone(command)
-        })
+        }
+        Some(Arc::clone(command))
     }
 
     /// Executes `entry`, rolling back and retrying as needed, and returns its reply. Returns `None` if the rollback
     /// would also discard earlier entries.
-    fn execute_with_retries(&mut self, entry: &Entry) -> Result<Option<WriteReply>, Error> {
+    fn execute_with_retries(&mut self, entry: &mut Entry) -> Result<Option<WriteReply>, Error> {
         if let Some(load) = as_load(entry) {
             let (LoadOutcome::InTransaction(reply) | LoadOutcome::Replaced(reply)) = self.run_load(entry, load)?;
             return Ok(Some(reply));
@@ -160,6 +167,9 @@ impl Applier {
                 EntryOutcome::Retry(..) if has_earlier_entries => return Ok(None),
                 EntryOutcome::Retry(savepoint_policy, retry_state) => (savepoint_policy, retry_state),
             };
+            if let Some(failure) = attempt.1.take_unrepeatable_failure() {
+                record_failure(entry, failure)?;
+            }
             self.rollback()?;
             self.begin_transaction()?;
         }
@@ -176,6 +186,7 @@ impl Applier {
             return Ok(());
         }
         fault!(CommitBeforeQuorum, self.commit_and_begin()?);
+        self.database().writer.check_writable()?;
         self.database().writer.flush_large_transaction()
     }
 
@@ -253,6 +264,18 @@ impl Applier {
         *writer.state_mut() = writer.committed().clone();
         writer.commit().map(drop)
     }
+}
+
+/// Adds `failure` to the write in `entry`. Fails the whole write if it has too many failures.
+fn record_failure(entry: &mut Entry, failure: RecordedFailure) -> Result<(), Error> {
+    if let EntryBody::Command(command) = &mut entry.body
+        && let Some(CommandAction::Write(write)) = &mut Arc::make_mut(command).action
+        && write.recorded_failures.len() < RECORDED_FAILURES_MAX
+    {
+        write.recorded_failures.push(failure);
+        return Ok(());
+    }
+    Err(Error::Unrepeatable(failure.error))
 }
 
 fn is_same_entry((executed, committed): (&Entry, &Entry)) -> bool {

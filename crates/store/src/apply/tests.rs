@@ -21,6 +21,7 @@ mod history;
 mod keys;
 mod loads;
 mod open_batch;
+mod recorded_failures;
 mod transactions;
 
 /// An applier with its own data directory.

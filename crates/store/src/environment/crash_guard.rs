@@ -22,7 +22,8 @@
 //!
 //! Invariants:
 //!
-//! * Requested shutdowns, disk failures and reboots do not count as crashes.
+//! * Requested shutdowns and reboots do not count as crashes. A failure that stops the node, such as a disk error,
+//!   counts only against a request during which it occurs, and never against a committed entry.
 //! * The `applying` file is never fsynced, because it only has to survive a process crash.
 //! * Blocking is local to this node, and is never recorded as the entry's result (invariant D4).
 
@@ -183,8 +184,8 @@ impl CrashGuard {
         state.is_exiting = true;
     }
 
-    /// Records that the running entry or request is about to crash the process, e.g. because applying it has panicked.
-    /// The exit counts as a crash even if the process then shuts down cleanly.
+    /// Records that the running entry or request is about to crash the process, e.g. because it has panicked or has
+    /// caused a node failure. The exit counts as a crash even if the process then shuts down cleanly.
     pub fn record_crash(&self) {
         let mut state = self.state.lock();
         state.write(&[1], CRASH_FLAG_OFFSET);

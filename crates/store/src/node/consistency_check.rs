@@ -29,11 +29,13 @@ use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
 use crate::health::{HealthReport, describe_hash_kind};
 use crate::member::{ClusterMember, NodeId, Peer};
+use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
 use crate::raft::control::{self, HealthPoller};
 use crate::raft::{RaftNode, snapshot};
 
+mod corruption;
 #[cfg(test)]
 mod tests {
     mod hashes;
@@ -93,6 +95,7 @@ struct HealthMonitor {
     poller: HealthPoller,
     schedule: PersistentSchedule,
     upgrade: UpgradeMonitor,
+    corruption: CorruptionMonitor,
     /// Diverged nodes for which an alarm has already been raised.
     reported: BTreeSet<NodeId>,
     /// How many times each peer's process had entered quarantine, as of its last report.
@@ -121,6 +124,7 @@ impl HealthMonitor {
                 now_us,
             ),
             upgrade: UpgradeMonitor::default(),
+            corruption: CorruptionMonitor::default(),
             reported: BTreeSet::new(),
             quarantines: BTreeMap::new(),
             tie: None,
@@ -133,8 +137,8 @@ impl HealthMonitor {
     /// Runs one consistency check and acts on the result.
     async fn run_once(&mut self, inner: &Arc<Inner>) {
         let health = &inner.raft_node.progress.health;
-        if inner.databases.readers().take_corruption_flag() {
-            health.request_verification("database may be corrupt");
+        if self.corruption.request_verification(inner) {
+            self.verification_requested_at = None;
         }
         let members = Node { inner: inner.clone() }.members();
         let me = inner.peer.id;
@@ -156,6 +160,7 @@ impl HealthMonitor {
             .update_offsets(me, &members, clock_offsets);
         update_write_restrictions(inner, &members, &reports);
         self.compare_reports(inner, &members, &reports);
+        self.corruption.raise_alarm(health, &reports);
         quarantine_if_too_slow(inner, &members, &reports);
         inner.raft_node.progress.interrupt_if_quarantined();
         self.compare_sqlite_versions(inner, &members, &reports);

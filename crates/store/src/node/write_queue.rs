@@ -16,7 +16,8 @@
 //! Invariants:
 //!
 //! * A request that fails with an SQL error is logged like any other. Otherwise a deposed leader could return an error
-//!   that is based on stale data.
+//!   that is based on stale data. If other replicas might not reproduce the error, e.g. because SQLite reported
+//!   corruption, the entry includes the error ([`protocol::request::RecordedFailure`]).
 //! * Each entry records the position at which the leader executed it, and has no effect at any other position
 //!   ([`Command::executed_at`]). A batch is appended atomically, so an entry that is at its position follows exactly
 //!   the entries that it followed on the leader.

@@ -96,6 +96,8 @@ impl NodeProgress {
                 apply_time_max_ms: Arc::default(),
                 opened_at_index: Arc::default(),
                 mispredicted_batches: Arc::default(),
+                has_seen_corruption: Arc::default(),
+                schema_changed_index: Arc::default(),
             },
             apply_wait: ApplyWait::default(),
         }

@@ -20,6 +20,7 @@ mod plain_sqlite;
 mod recovery;
 mod restarts;
 mod single_node;
+mod statement_corruption;
 mod support;
 mod transactions;
 mod upgrades;

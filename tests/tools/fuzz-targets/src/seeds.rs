@@ -528,6 +528,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         }))),
         application_tables: false,
         session: None,
+        recorded_failures: Vec::new(),
     };
     let load = LoadEntry {
         load_id: 5,

@@ -91,6 +91,9 @@ pub enum Mutation {
     /// A transaction that held the write lock but wrote nothing commits without confirming that its node is still the
     /// leader (invariant D8).
     NoFinalConfirmation,
+    /// Corruption that a write finds before it is in the log quarantines or stops the leader instead of failing the
+    /// statement, and the write is resent to the next leader (invariant D13).
+    QuarantineOnStatementCorruption,
 }
 
 /// The `--mutate` name of each mutation.
@@ -125,6 +128,10 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("commit-before-quorum", Mutation::CommitBeforeQuorum),
     ("keep-open-transaction", Mutation::KeepOpenTransaction),
     ("propose-without-executing", Mutation::ProposeWithoutExecuting),
+    (
+        "quarantine-on-statement-corruption",
+        Mutation::QuarantineOnStatementCorruption,
+    ),
 ];
 
 /// The mutation that is active in this process.

@@ -455,6 +455,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::CommitBeforeQuorum
         | Mutation::KeepOpenTransaction
         | Mutation::ProposeWithoutExecuting
+        | Mutation::QuarantineOnStatementCorruption
         | Mutation::KeepRolledBackChanges => None,
     }
 }

@@ -44,6 +44,10 @@ fn each_problem_is_reported_with_a_fix() {
             change(|node| node.quarantine_reason = "it differs".to_owned()),
             "Node 3 is quarantined: it differs",
         ),
+        (
+            change(|node| node.corruption = "row 2 missing from index i".to_owned()),
+            "Node 3 has a corrupt database: row 2 missing from index i",
+        ),
         (change(|node| node.is_ready = false), "Node 3 is not ready"),
         (change(|node| node.applied_index = 0), "100000 entries behind"),
         (

@@ -71,6 +71,7 @@ impl BatchBuilder {
             let mut items = Vec::new();
             let filled = self.fill(applier, &mut items, count_max);
             self.environment.crash_guard.clear();
+            applier.publish_corruption_flag();
             if let Ok(None) = filled {
                 return Ok(items);
             }
@@ -110,6 +111,7 @@ impl BatchBuilder {
         {
             let step = self.execute(applier, &mut item);
             let interrupted = self.finish_running_request(position);
+            let ticket = item.ticket;
             items.push(item);
             // Check for an interrupt before looking at the result, because SQLite may report any error after an
             // interrupt.
@@ -120,13 +122,23 @@ impl BatchBuilder {
                 Ok(BatchStep::Executed) if started_at.elapsed() < BATCH_TIME_MAX => {}
                 Ok(BatchStep::Executed | BatchStep::ExecutedLast) => break,
                 Ok(BatchStep::NeedsEmptyBatch) => return Ok(Some(BatchAbort::Preempted)),
-                Err(error) => return abort_unless_fatal(error),
+                Err(error) => return abort_unless_fatal(error).inspect_err(|fatal| self.count_as_crash(ticket, fatal)),
             }
         }
         match applier.suspend_open_batch() {
             Ok(()) => Ok(None),
             Err(error) => abort_unless_fatal(error.into()),
         }
+    }
+
+    /// Counts the failure that is about to stop this node as a crash of the running request, because the request might
+    /// stop the next leader too. Like after a crash, the request's outcome is reported as unknown, which limits how
+    /// often followers and proxies resend it.
+    fn count_as_crash(&self, ticket: Ticket, fatal: &sqlite::Error) {
+        fault!(QuarantineOnStatementCorruption, return);
+        self.environment.crash_guard.record_crash();
+        let stopped = Error::Stopped(error_chain(fatal));
+        self.queue.state.lock().complete(ticket, Err(stopped));
     }
 
     /// Marks the next request as running, unless it does not fit in a batch that already has `bytes` bytes.
@@ -252,7 +264,16 @@ impl BatchBuilder {
 /// Turns an error that concerns only the running request into that request's result, and returns any other error as a
 /// failure of this node.
 fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error> {
+    fault!(
+        QuarantineOnStatementCorruption,
+        if let Error::Sqlite(corrupt @ sqlite::Error::CorruptDatabase { .. }) = error {
+            return Err(corrupt);
+        }
+    );
     let error = match error {
+        Error::Sqlite(failure @ (sqlite::Error::Unrepeatable(_) | sqlite::Error::CorruptDatabase { .. })) => {
+            Error::WriteFailed(failure.to_string())
+        }
         Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }

@@ -332,7 +332,7 @@ fn invalid_statistics_do_not_stop_the_node() {
 }
 
 #[test]
-fn corrupt_page_stops_the_node() {
+fn corrupt_page_in_a_committed_entry_is_a_node_failure() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
     db.execute("INSERT INTO t SELECT randomblob(1000) FROM json_each('[1,2,3,4,5,6,7,8,9]')");
@@ -635,4 +635,31 @@ fn virtual_table_cannot_expose_root_pages_to_a_write() {
             "{content}: {reply}"
         );
     }
+}
+
+/// SQLite rejects all writes in a transaction after `SQLITE_CORRUPT`, even if nothing reported that error.
+#[test]
+fn unreported_corruption_is_detected_before_the_commit() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    db.writer.finish_checkpoint().unwrap();
+    let path = db.path();
+    let Fixture { writer, dir, options } = db;
+    drop(writer);
+    let mut bytes = std::fs::read(&path).unwrap();
+    let last = bytes.len() - 4096;
+    bytes[last..].fill(0xee);
+    std::fs::write(&path, bytes).unwrap();
+    for suffix in ["-wal", "-floor"] {
+        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    }
+    let mut writer = DatabaseWriter::open(&path, &options).unwrap();
+    writer.begin().unwrap();
+    writer.check_writable().unwrap();
+    (writer.without_authorizer(|connection| connection.execute_batch("SELECT * FROM t"))).unwrap_err();
+    assert!(matches!(writer.check_writable(), Err(Error::CorruptDatabase { .. })));
+    assert!(writer.take_corruption_flag());
+    writer.rollback().unwrap();
+    writer.begin().unwrap();
+    writer.check_writable().unwrap();
 }

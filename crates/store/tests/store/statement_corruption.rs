@@ -1,0 +1,212 @@
+//! Tests that corruption which a write finds fails the statement, and that only a verification quarantines a node.
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
+
+use std::path::Path;
+use std::sync::Arc;
+
+use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
+use sqlite::disk::{self, FaultAction, FileFaults};
+use store::config::Config;
+use store::node::transaction::TransactionMode;
+use store::{Error, Node};
+
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, open_with_runner, query, wait_for};
+
+const JOB_SCHEMA: [&str; 3] = [
+    "CREATE TABLE job(id INTEGER PRIMARY KEY, status TEXT)",
+    "CREATE INDEX open_job ON job(status) WHERE status <> \"done\"",
+    "INSERT INTO job VALUES(1, 'new'), (2, 'done')",
+];
+
+/// Makes `"done"` in the index refer to a column instead of a string, so that row 2 is missing from the index.
+const MAKE_INDEX_STALE: &str = "ALTER TABLE job ADD COLUMN done INTEGER DEFAULT 0";
+const DELETE_JOB: &str = "DELETE FROM job WHERE id = 2";
+const SQLITE_CORRUPT_INDEX: i32 = 779;
+
+async fn form_cluster_with_stale_index(names: &[&str]) -> (Cluster, Node) {
+    let cluster = Cluster::form_inline(names).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &JOB_SCHEMA).await;
+    execute_ok(&leader, &[MAKE_INDEX_STALE]).await;
+    (cluster, leader)
+}
+
+async fn assert_delete_fails(leader: &Node) {
+    let reply = execute(leader, &[DELETE_JOB]).await.unwrap();
+    assert_eq!(reply.outcomes[0].error().unwrap().code, SQLITE_CORRUPT_INDEX);
+}
+
+async fn wait_for_alarm(node: &Node) {
+    let alarm = wait_for("an alarm", || node.status().health.last_alarm).await;
+    assert!(
+        alarm.contains("no reachable node has an intact copy") && alarm.contains("open_job"),
+        "{alarm}"
+    );
+}
+
+async fn wait_for_repair(node: &Node) {
+    wait_for("a repair", || node.status().health.corruption.is_none().then_some(())).await;
+}
+
+async fn restart_inline(cluster: &mut Cluster, node: Node, change: impl FnOnce(&Path)) -> Node {
+    let config = Config {
+        election_timeout: std::time::Duration::from_secs(1),
+        ..cluster.stop(&node).await
+    };
+    drop(node);
+    change(&config.dir);
+    let node = open_with_runner(store::environment::Runner::Inline, config, &cluster.network).await;
+    cluster.nodes.push(node.unwrap());
+    cluster.nodes.last().unwrap().clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn stale_index_on_every_node_raises_an_alarm_until_it_is_repaired() {
+    for (names, repair) in [(&["a", "b", "c"][..], "REINDEX"), (&["a"], "DROP INDEX open_job")] {
+        let (cluster, leader) = form_cluster_with_stale_index(names).await;
+        assert_delete_fails(&leader).await;
+        for node in &cluster.nodes {
+            wait_for_alarm(node).await;
+        }
+        assert_delete_fails(&leader).await;
+        execute_ok(&leader, &["VACUUM"]).await;
+        let repaired_at = tokio::time::Instant::now();
+        execute_ok(&leader, &[repair]).await;
+        let last = execute_ok(&leader, &[DELETE_JOB]).await.index;
+        for node in &cluster.nodes {
+            wait_for_repair(node).await;
+            let health = node.status().health;
+            assert_eq!((health.alarms, health.quarantines), (1, 0));
+        }
+        assert!(repaired_at.elapsed().as_secs() < 10);
+        cluster.assert_converged(last).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn corruption_is_still_known_after_a_restart() {
+    let (mut cluster, leader) = form_cluster_with_stale_index(&["a"]).await;
+    assert_delete_fails(&leader).await;
+    wait_for_alarm(&leader).await;
+    // The restart must not repeat the verification by replaying its entry.
+    leader.take_snapshot(Some(0)).await.unwrap();
+    let node = restart_inline(&mut cluster, leader, |_| ()).await;
+    assert!(node.status().health.corruption.is_some());
+    wait_for_alarm(&node).await;
+    execute_ok(&cluster.leader().await, &["REINDEX"]).await;
+    wait_for_repair(&node).await;
+    assert!(!cluster.dirs[0].path().join("corruption").exists());
+}
+
+#[tokio::test(start_paused = true)]
+async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
+    let (cluster, leader) = form_cluster_with_stale_index(&["a", "b", "c"]).await;
+    let statements = vec![
+        Statement::new(DELETE_JOB),
+        Statement::new("DELETE FROM job WHERE id = 1"),
+    ];
+    let request = leader.stamp(statements.clone(), RequestKind::Execute, false);
+    let reply = leader.dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
+    let codes: Vec<_> = (reply.outcomes.iter())
+        .map(|outcome| outcome.error().map(|error| error.code))
+        .collect();
+    assert_eq!(codes, [Some(SQLITE_CORRUPT_INDEX), None]);
+    wait_for_alarm(&leader).await;
+
+    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut transaction = begun.await.unwrap();
+    let results = transaction
+        .run(statements, RequestKind::Execute, TIMEOUT)
+        .await
+        .unwrap();
+    assert_eq!(results[0].error().unwrap().code, SQLITE_CORRUPT_INDEX);
+    assert!(transaction.abort_reason().is_some());
+    let last = execute_ok(&leader, &["INSERT INTO job(id) VALUES(3)"]).await.index;
+    cluster.assert_converged(last).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn corrupt_leader_is_quarantined_if_another_copy_is_intact() {
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &JOB_SCHEMA).await;
+    let last = execute_ok(&leader, &[MAKE_INDEX_STALE]).await.index;
+    cluster.assert_converged(last).await;
+    // Two of the three copies stay corrupt, and the third takes precedence.
+    let follower = cluster.follower().await;
+    let intact = restart_inline(&mut cluster, follower, |dir| {
+        let path = dir.join("db/1/db.sqlite");
+        let mut writer = sqlite::DatabaseWriter::open(&path, &sqlite::DatabaseOptions::default()).unwrap();
+        writer.rebuild_indexes().unwrap();
+    })
+    .await;
+    assert_delete_fails(&leader).await;
+    for node in cluster.nodes.iter().filter(|node| node.peer() != intact.peer()) {
+        wait_for("a resync", || (node.status().health.resyncs > 0).then_some(())).await;
+        wait_for_repair(node).await;
+    }
+    assert_eq!(intact.status().health.quarantines, 0);
+    let leader = cluster.leader().await;
+    assert_eq!(
+        query(&leader, "SELECT count(*) FROM job", ReadLevel::Strong)
+            .await
+            .unwrap(),
+        ["2"]
+    );
+    let last = execute_ok(&leader, &[DELETE_JOB]).await.index;
+    cluster.assert_converged(last).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_user_expressions_do_not_prevent_verifications_and_resyncs() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    let too_big = "zeroblob(2000000000 + a)";
+    let statements = [
+        "CREATE TABLE generated(a); INSERT INTO generated VALUES(1)",
+        &format!("ALTER TABLE generated ADD COLUMN b TEXT AS ({too_big})"),
+        &format!("CREATE TABLE checked(a CHECK({too_big}))"),
+        "PRAGMA ignore_check_constraints=ON; INSERT INTO checked VALUES(1)",
+    ];
+    let last = execute_ok(&leader, &statements).await.index;
+    let follower = cluster.follower().await;
+    follower.request_resync().unwrap();
+    wait_for("a resync", || (follower.status().health.resyncs == 1).then_some(())).await;
+    cluster.assert_converged(last).await;
+    // The tables that cannot be checked do not hide corruption in other tables.
+    execute_ok(&leader, &JOB_SCHEMA).await;
+    execute_ok(&leader, &[MAKE_INDEX_STALE]).await;
+    assert_delete_fails(&leader).await;
+    wait_for("corruption", || leader.status().health.corruption).await;
+}
+
+/// A disk that fails once the WAL exceeds 2 MB.
+struct FailingDisk;
+
+impl FileFaults for FailingDisk {
+    fn on_write(&self, path: &Path, offset: u64, _data: &[u8]) -> FaultAction {
+        match path.to_string_lossy().ends_with("-wal") && offset > 2_000_000 {
+            true => FaultAction::Fail,
+            false => FaultAction::Proceed,
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_that_stopped_the_node_twice_is_rejected() {
+    const LARGE_INSERT: &str = "INSERT INTO t VALUES(randomblob(5000000))";
+    let mut cluster = Cluster::form_inline(&["a"]).await;
+    let mut node = cluster.leader().await;
+    execute_ok(&node, &["CREATE TABLE t(a)"]).await;
+    disk::install_faults(cluster.dirs[0].path(), Arc::new(FailingDisk));
+    for attempt in 0..3 {
+        node = restart_inline(&mut cluster, node, |_| ()).await;
+        let error = execute(&cluster.leader().await, &[LARGE_INSERT]).await.unwrap_err();
+        match attempt {
+            0 | 1 => assert!(matches!(error, Error::Stopped(_)), "{error}"),
+            _ => assert!(matches!(error, Error::WriteCrashes), "{error}"),
+        }
+    }
+    execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
+    disk::remove_faults(cluster.dirs[0].path());
+}
