@@ -4,6 +4,9 @@
 //! the new leader skips the upload if the stored backup already has the current revision (counted in
 //! `num_uploads_skipped_id`). A revision from a different cluster means that this cluster replaces a lost cluster, or
 //! that two clusters share a destination by mistake.
+//!
+//! While the database is known to be corrupt, the earlier backups may be the only intact copies. Each backup then gets
+//! a new name that restores and the retention policy ignore, and no backup is replaced or deleted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -77,6 +80,15 @@ struct LastUpload {
     /// The Raft term in which the backup was uploaded. In a later term, another leader may have uploaded a newer
     /// backup.
     term: u64,
+    kind: BackupKind,
+}
+
+/// Whether a backup may replace earlier backups.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BackupKind {
+    Regular,
+    /// The database is known to be corrupt, so the backup has a separate name.
+    Corrupt,
 }
 
 impl Uploader {
@@ -145,10 +157,17 @@ impl Uploader {
         }
         let revision = self.service.revision().await.map_err(copy_error)?;
         let term = self.service.status().map_err(copy_error)?.term;
-        let last = self.last.as_ref();
+        let kind = match is_database_corrupt(&self.service) {
+            true => BackupKind::Corrupt,
+            false => BackupKind::Regular,
+        };
+        let last = self.last.as_ref().filter(|last| last.kind == kind);
         if revision.is_pristine || last.is_some_and(|last| last.revision.has_same_content(&revision)) {
             increment(&counters.uploader.num_uploads_skipped);
             return Ok(());
+        }
+        if kind == BackupKind::Corrupt {
+            return self.upload_and_record(stop, term, kind).await.map(drop);
         }
         let uploaded_in_term = last.is_some_and(|last| last.term == term);
         let existing = self.find_existing_backup(uploaded_in_term).await;
@@ -169,26 +188,35 @@ impl Uploader {
             Some(metadata) if !self.config.is_timestamped => self.preserve_foreign_backup(&metadata).await?,
             Some(_) | None => {}
         }
-        let uploaded = self.upload_backup(stop, term).await;
-        let uploader = &self.service.counters().uploader;
-        match uploaded {
-            Ok((name, revision)) => {
-                increment(&uploader.num_uploads_ok);
-                // If this is the first upload in this term and the previous backup came from another cluster, that
-                // cluster may still be writing to this destination. In that case, do not delete expired backups until
-                // the next backup run has checked whether the other cluster is still active.
-                if uploaded_in_term || !is_foreign {
-                    self.remove_expired_backups(&name, &revision).await;
-                }
-                self.last = Some(LastUpload { revision, term });
-                Ok(())
-            }
-            Err(Error::Stopped) => Err(Error::Stopped),
-            Err(error) => {
-                increment(&uploader.num_uploads_fail);
-                Err(error)
-            }
+        let (name, revision) = self.upload_and_record(stop, term, kind).await?;
+        // If this is the first upload in this term and the previous backup came from another cluster, that cluster may
+        // still be writing to this destination. In that case, do not delete expired backups until the next backup run
+        // has checked whether the other cluster is still active.
+        if (uploaded_in_term || !is_foreign) && !is_database_corrupt(&self.service) {
+            self.remove_expired_backups(&name, &revision).await;
         }
+        Ok(())
+    }
+
+    /// Calls [`Self::upload_backup`], and records its outcome.
+    async fn upload_and_record(
+        &mut self,
+        stop: &watch::Receiver<()>,
+        term: u64,
+        kind: BackupKind,
+    ) -> Result<(String, Revision), Error> {
+        let uploaded = self.upload_backup(stop, term, kind).await;
+        let uploader = &self.service.counters().uploader;
+        match &uploaded {
+            Ok((_, revision)) => {
+                increment(&uploader.num_uploads_ok);
+                let revision = revision.clone();
+                self.last = Some(LastUpload { revision, term, kind });
+            }
+            Err(Error::Stopped) => {}
+            Err(_) => increment(&uploader.num_uploads_fail),
+        }
+        uploaded
     }
 
     /// Returns the metadata of the latest stored backup, from any cluster, or `None` if there is no backup or its
@@ -255,21 +283,27 @@ impl Uploader {
     }
 
     /// Streams a backup to the destination as the leader of `term`. Returns the backup's name and revision.
-    async fn upload_backup(&self, stop: &watch::Receiver<()>, term: u64) -> Result<(String, Revision), Error> {
+    async fn upload_backup(
+        &self,
+        stop: &watch::Receiver<()>,
+        term: u64,
+        kind: BackupKind,
+    ) -> Result<(String, Revision), Error> {
         let started = Instant::now();
-        let BackupStream { revision, body } = self.start_database_copy().await?;
+        let BackupStream { revision, body } = self.start_database_copy(kind).await?;
         let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
         let service = self.service.clone();
-        let name = match self.config.is_timestamped {
-            true => timestamped_name(self.config.destination.name(), chrono::Utc::now()),
-            false => self.config.destination.name().to_owned(),
-        };
+        let name = self.choose_name(kind, &revision);
+        let mut body = abort_on_stop(stop.clone(), body);
+        if kind == BackupKind::Regular {
+            body = fail_if_corrupt(body, self.service.clone());
+        }
         let upload = ObjectUpload {
             metadata: Some(BackupMetadata {
                 index: revision.index,
                 revision: self.config.destination.revision_tag(&revision),
             }),
-            body: fail_if_leadership_lost(abort_on_stop(stop.clone(), body), move || {
+            body: fail_if_leadership_lost(body, move || {
                 service.is_leader() && service.status().is_ok_and(|status| status.term == term)
             }),
             bytes: database_bytes(&self.service),
@@ -309,9 +343,21 @@ impl Uploader {
         Ok((name, revision))
     }
 
+    fn choose_name(&self, kind: BackupKind, revision: &Revision) -> String {
+        let name = match self.config.is_timestamped {
+            true => timestamped_name(self.config.destination.name(), chrono::Utc::now()),
+            false => self.config.destination.name().to_owned(),
+        };
+        match kind {
+            BackupKind::Regular => name,
+            BackupKind::Corrupt => format!("{name}.corrupt-{}", revision.index),
+        }
+    }
+
     /// Starts copying the database. Retries on failure, because SQLite may be busy.
-    async fn start_database_copy(&self) -> Result<BackupStream, Error> {
-        let backup_format = match self.config.is_vacuumed {
+    async fn start_database_copy(&self, kind: BackupKind) -> Result<BackupStream, Error> {
+        // VACUUM can fail on a corrupt database, and would discard pages from which data can still be salvaged.
+        let backup_format = match self.config.is_vacuumed && kind == BackupKind::Regular {
             true => BackupFormat::Compact,
             false => BackupFormat::Wal,
         };
@@ -398,6 +444,22 @@ pub(crate) fn database_bytes(service: &Service) -> u64 {
     let path = service.status().map(|status| status.database);
     let metadata = path.ok().and_then(|path| std::fs::metadata(path).ok());
     metadata.map_or(0, |metadata| metadata.len())
+}
+
+/// Returns whether the latest verification found corruption in this node's database.
+pub(crate) fn is_database_corrupt(service: &Service) -> bool {
+    service.status().is_ok_and(|status| status.health.corruption.is_some())
+}
+
+/// Appends an error to the end of `body` if the database is known to be corrupt by then, which aborts the upload.
+fn fail_if_corrupt(body: BodyStream, service: Service) -> BodyStream {
+    let corrupt = || {
+        Err(TruncatedBody(
+            "the database was found to be corrupt during the backup".to_owned(),
+        ))
+    };
+    let end = stream::once(async move { is_database_corrupt(&service).then(corrupt) });
+    Box::pin(body.chain(end.filter_map(std::future::ready)))
 }
 
 /// Appends an error to the end of `body` if this node has lost leadership by then, which aborts the upload. Otherwise a

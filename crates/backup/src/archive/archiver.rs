@@ -33,7 +33,7 @@ use crate::archive::{
     self, Archive, BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment, SCRATCH_PREFIX,
 };
 use crate::config::AutoBackup;
-use crate::uploader::{ClockSource, Retention, abort_on_stop, database_bytes, days_to_us};
+use crate::uploader::{ClockSource, Retention, abort_on_stop, database_bytes, days_to_us, is_database_corrupt};
 
 #[cfg(test)]
 mod tests {
@@ -543,8 +543,9 @@ impl Archiver {
         let (stop_tx, stop) = watch::channel(());
         // Do not delete expired objects while automatic backups are disabled. Backups are disabled after a failed
         // `-auto-restore`, in which case another cluster's objects may be the very data that this cluster failed to
-        // restore.
-        let retention = match self.service.auto_backups_enabled().await.map_err(copy_error)? {
+        // restore. Likewise, the old base backups of a corrupt database may be its only intact copies.
+        let is_enabled = self.service.auto_backups_enabled().await.map_err(copy_error)?;
+        let retention = match is_enabled && !is_database_corrupt(&self.service) {
             true => self.retention,
             false => Retention::default(),
         };

@@ -324,3 +324,39 @@ async fn first_backup_preserves_the_backup_of_a_lost_cluster() {
     let kept = fixture.bucket.object("db/main.sqlite.replaced-7").unwrap();
     assert_eq!(kept.bytes, make_foreign_backup().bytes);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() {
+    for fields in [r#""vacuum": true,"#, r#""timestamp": true, "keep_last": 1,"#] {
+        let fixture = Fixture::new().await;
+        let (node, bucket) = (&fixture.node.node, &fixture.bucket);
+        let read_bucket = || -> Vec<_> {
+            let names = bucket.object_names().into_iter();
+            names.map(|name| (bucket.object(&name), name)).collect()
+        };
+        let schema = r#"CREATE TABLE t(v); CREATE INDEX i ON t(v) WHERE v <> "w"; INSERT INTO t VALUES('w')"#;
+        fixture.execute_write(schema).await;
+        let running = fixture.start_uploader(fields);
+        fixture.wait_for_tick("num_uploads_skipped").await;
+        running.stop().await;
+        let intact = read_bucket();
+        assert_eq!(intact.len(), 1);
+
+        // The index becomes stale, because "w" now names a column.
+        fixture.execute_write("ALTER TABLE t ADD COLUMN w DEFAULT 0").await;
+        node.verify(TEST_TIMEOUT).await.unwrap();
+        fixture.wait_until(|| node.status().health.corruption.is_some()).await;
+        let running = fixture.start_uploader(fields);
+        fixture.wait_for_tick("num_uploads_skipped").await;
+        fixture.execute_write("INSERT INTO t(v) VALUES(1)").await;
+        fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 3).await;
+        let (corrupt, regular): (Vec<_>, Vec<_>) =
+            (read_bucket().into_iter()).partition(|(_, name)| name.contains("main.sqlite.corrupt-"));
+        assert!(corrupt.len() == 2 && regular == intact, "{:?}", bucket.object_names());
+
+        fixture.execute_write("REINDEX").await;
+        fixture.wait_until(|| !read_bucket().contains(&intact[0])).await;
+        assert!(corrupt.iter().all(|backup| read_bucket().contains(backup)));
+        running.stop().await;
+    }
+}
