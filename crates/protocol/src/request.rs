@@ -175,6 +175,10 @@ pub struct Statement {
     /// number is outside this range, the whole request is rolled back.
     #[prost(message, optional, tag = "3")]
     pub condition: Option<RowCondition>,
+    /// Whether this is the first statement of a queued request. Several queued requests share one [`WriteRequest`],
+    /// and this flag marks where the TEMP tables of the previous request are discarded.
+    #[prost(bool, tag = "4")]
+    pub begins_queued_request: bool,
 }
 
 impl Statement {

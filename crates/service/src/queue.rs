@@ -14,6 +14,7 @@
 //! Invariants:
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
+//! * The requests of a batch do not share TEMP tables or settings; see [`Statement::begins_queued_request`].
 //! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
 //!   D12).
 
@@ -123,9 +124,12 @@ impl WriteQueue {
     pub async fn push(
         &self,
         identity: CallerIdentity,
-        statements: Vec<Statement>,
+        mut statements: Vec<Statement>,
         memory: Reservation,
     ) -> Option<QueuedWrite> {
+        if let Some(first) = statements.first_mut() {
+            first.begins_queued_request = true;
+        }
         let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
         let bytes = memory.bytes();
@@ -222,10 +226,12 @@ pub(crate) struct QueuedRequest {
 impl QueuedRequest {
     /// Returns whether the request must not be batched with others. This is the case if the request is larger than
     /// [`BATCHABLE_REQUEST_BYTES_MAX`]. It is also the case if the request may set a PRAGMA, because the PRAGMA would
-    /// affect all later statements in the same log entry.
+    /// affect all later statements in the same log entry. Some PRAGMAs cannot be reverted inside a transaction, and
+    /// some take effect even under EXPLAIN.
     fn needs_own_entry(&self) -> bool {
-        let may_set_pragma =
-            |text: &str| begins_with(text, &["PRAGMA"]) || text.contains(';') && contains_word(text, "PRAGMA");
+        let may_set_pragma = |text: &str| {
+            begins_with(text, &["PRAGMA", "EXPLAIN"]) || text.contains(';') && contains_word(text, "PRAGMA")
+        };
         self.bytes > BATCHABLE_REQUEST_BYTES_MAX
             || self.statements.iter().any(|statement| may_set_pragma(&statement.sql))
     }

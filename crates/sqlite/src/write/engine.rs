@@ -243,6 +243,20 @@ impl<'a> Engine<'a> {
         self.reload_schema(StatementFlags::SCHEMA)
     }
 
+    /// Discards all TEMP tables inside a transaction, where [`Self::close_temp_database`] cannot be used. Their pages
+    /// remain allocated until the TEMP database is closed.
+    ///
+    /// DROP TABLE would run foreign key actions, which can fail, and cannot remove `temp.sqlite_sequence`.
+    pub(crate) fn clear_temp_schema(&self) -> Result<(), Error> {
+        if !self.has_temp_database() || self.read_table_definitions(StatementFlags::TEMP)?.is_empty() {
+            return Ok(());
+        }
+        self.set_schema_writable(true)?;
+        let deleted = self.run_internal("DELETE FROM sqlite_temp_schema");
+        self.set_schema_writable(false).and(deleted)?;
+        self.reload_schema(StatementFlags::SCHEMA)
+    }
+
     /// Runs `operation` with the authorizer disabled, and treats any error as a node failure. `what` names the
     /// operation in the error message, e.g. "read the schema".
     ///

@@ -14,6 +14,9 @@
 //!
 //! A setting changed by a PRAGMA lasts until the end of the entry. BEGIN and COMMIT group statements within the entry.
 //!
+//! A batch of queued requests is also one entry. Its requests come from unrelated clients, so a TEMP table or a BEGIN
+//! lasts only until the next unit that has [`Text::begins_queued_request`] set.
+//!
 //! An entry may need more than one attempt:
 //!
 //! * The first attempt omits savepoints where SQLite's automatic rollback of a failed statement is normally sufficient.
@@ -350,7 +353,17 @@ impl<'a> EntryExecutor<'a> {
         }
         let mut failed = false;
         let mut unmet_condition_reply = None;
-        for (position, text) in units.iter().enumerate().filter(|(_, text)| !text.sql.is_empty()) {
+        for (position, text) in units.iter().enumerate() {
+            if text.begins_queued_request {
+                if self.is_in_transaction {
+                    // The previous request has a BEGIN without COMMIT, which this request must not complete.
+                    break;
+                }
+                self.discard_temp_tables()?;
+            }
+            if text.sql.is_empty() {
+                continue;
+            }
             let outcome = match retry_state.rolled_back_units.get(&position) {
                 Some(unit_result) => self.restore_unit(unit_result).map(|()| UnitOutcome::Failed)?,
                 None => match self.run_unit(text, atomic) {
@@ -410,6 +423,23 @@ impl<'a> EntryExecutor<'a> {
             finished: Some(Box::new(FinishedEntry { executed, counters })),
             ..RetryState::default()
         })
+    }
+
+    /// Discards the TEMP tables that the statements so far have created, without changing the counters.
+    fn discard_temp_tables(&mut self) -> Result<(), Error> {
+        if self.flags.has(StatementFlags::TEMP) {
+            let counters = self.counters();
+            self.engine.clear_temp_schema()?;
+            self.set_counters(counters);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the entry is a batch of queued requests. No client receives the rows of such an entry, and
+    /// collecting them would make its requests share the size limit for a reply.
+    fn is_queued_batch(&self) -> bool {
+        let first = self.request.statements.first();
+        first.is_some_and(|text| text.begins_queued_request)
     }
 
     /// Returns whether the statements so far have created a TEMP table and not dropped it.
@@ -731,7 +761,7 @@ impl<'a> EntryExecutor<'a> {
         let is_dml = flags.has(StatementFlags::DML) && !flags.has(StatementFlags::SCHEMA) && !explain;
         let has_columns = statement.column_count() > 0;
         let collects_rows = match self.kind {
-            RequestKind::Execute => is_dml && has_columns,
+            RequestKind::Execute => is_dml && has_columns && !self.is_queued_batch(),
             RequestKind::Request | RequestKind::Query => has_columns,
         };
         let readonly = statement.is_readonly() || explain;

@@ -170,3 +170,23 @@ async fn oversized_queued_write_is_rejected() {
     let response = server.post("/db/execute?queue&noleader", &large).await;
     assert_eq!(response.status, 413);
 }
+
+#[tokio::test]
+async fn requests_with_temp_tables_share_a_batch_but_not_the_tables() {
+    for is_transaction in [false, true] {
+        let server = TestServer::start_leader_with(|_, service| {
+            service.queue.timeout = Duration::from_secs(3600);
+            service.queue.batch_size = 3;
+            service.queue.transaction = is_transaction;
+        })
+        .await;
+        create_table(&server).await;
+        for (number, query) in ["queue", "queue", "queue&wait"].into_iter().enumerate() {
+            let body = format!(r#"["CREATE TEMP TABLE s AS SELECT {number} x", "INSERT INTO t(b) SELECT x FROM s"]"#);
+            assert_eq!(server.post(&format!("/db/execute?{query}"), &body).await.status, 200);
+        }
+        assert_eq!(table_contents(&server).await, "012");
+        let metrics = server.get("/metrics").await.body;
+        assert!(metrics.contains("{event=\"num_flush\"} 1\n"), "{metrics}");
+    }
+}

@@ -57,3 +57,66 @@ fn vacuum_ignores_the_temp_tables_of_the_previous_entry() {
         "[name: t;i]"
     );
 }
+
+/// Applies `requests` as one batch of queued requests.
+fn apply_queued(db: &mut Fixture, is_atomic: bool, requests: &[&[&str]]) -> String {
+    let mut batch = make_write_request(RequestKind::Execute, is_atomic, &[]);
+    for request in requests {
+        let first = batch.statements.len();
+        batch.statements.extend(request.iter().map(|sql| Statement::new(*sql)));
+        batch.statements[first].begins_queued_request = true;
+    }
+    format_reply(&db.apply(&batch))
+}
+
+#[test]
+fn queued_requests_do_not_share_temp_tables() {
+    for is_atomic in [false, true] {
+        let mut db = Fixture::new();
+        db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, x)");
+        let copy: &[&str] = &[
+            "",
+            "CREATE TEMP TABLE s AS SELECT 7 x",
+            "INSERT INTO t(x) SELECT x FROM s",
+        ];
+        let hide: &[&str] = &["CREATE TEMP TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, x UNIQUE); ANALYZE temp"];
+        let read: &[&str] = &["INSERT INTO t(x) SELECT seq FROM sqlite_sequence"];
+        let count: &[&str] = &["INSERT INTO t(x) VALUES(total_changes())"];
+        let reply = apply_queued(&mut db, is_atomic, &[copy, copy, count, hide, read]);
+        assert!(!reply.contains('!'), "{reply}");
+        assert_eq!(db.request("SELECT x FROM t"), "[x: 7;7;2;3]");
+    }
+}
+
+#[test]
+fn queued_requests_stay_isolated_when_one_of_them_rolls_back() {
+    let copy: &[&str] = &["CREATE TEMP TABLE s AS SELECT 7 x; INSERT INTO t SELECT x FROM s"];
+    for failing in ["INSERT INTO t VALUES(NULL)", "INSERT OR ROLLBACK INTO t VALUES(NULL)"] {
+        for (is_atomic, rows) in [(false, "[x: 7;7]"), (true, "[x: ]")] {
+            let mut db = Fixture::new();
+            db.execute("CREATE TABLE t(x NOT NULL)");
+            apply_queued(&mut db, is_atomic, &[copy, &[failing], copy]);
+            assert_eq!(db.request("SELECT x FROM t"), rows, "{failing}");
+        }
+    }
+}
+
+#[test]
+fn queued_request_cannot_end_the_transaction_of_another() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(x)");
+    let reply = apply_queued(&mut db, true, &[&["BEGIN", "INSERT INTO t VALUES(1)"], &["COMMIT"]]);
+    assert!(reply.starts_with("!!BEGIN without COMMIT"), "{reply}");
+    assert_eq!(db.request("SELECT x FROM t"), "[x: ]");
+}
+
+#[test]
+fn queued_requests_do_not_share_the_reply_size_limit() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        reply_bytes_max: 1500,
+        ..SqlLimits::default()
+    });
+    db.execute("CREATE TABLE t(x)");
+    let insert: &[&str] = &["INSERT INTO t VALUES(zeroblob(1000)) RETURNING x"];
+    assert_eq!(apply_queued(&mut db, false, &[insert, insert]), "1/1 | 2/1");
+}
