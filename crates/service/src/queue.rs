@@ -15,12 +15,13 @@
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
 //! * The requests of a batch do not share TEMP tables or settings; see [`Statement::begins_queued_request`].
+//! * A request is reported as applied only if no request that was ahead of it in the queue has been dropped.
 //! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
 //!   D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use auth::CallerIdentity;
@@ -74,8 +75,7 @@ pub struct WriteQueue {
     /// The queue's configuration.
     pub options: QueueOptions,
     tx: mpsc::Sender<QueuedRequest>,
-    /// The sequence number of the most recently queued request.
-    last_sequence: Mutex<u64>,
+    state: Mutex<QueueState>,
     /// The sequence number of the last request in the most recently finished batch; 0 before the first batch finishes.
     flushed_sequence: AtomicU64,
     /// Wakes the flusher when a batch is full or the queue is draining.
@@ -83,6 +83,18 @@ pub struct WriteQueue {
     /// Whether the queue is draining, in which case partial batches are flushed immediately.
     is_draining: AtomicBool,
     counters: Arc<ServiceCounters>,
+}
+
+/// What has happened to the queued requests. A *write* is a request that has statements, as opposed to one that only
+/// waits for earlier requests.
+#[derive(Default)]
+struct QueueState {
+    /// The sequence number of the most recently queued request.
+    last_sequence: u64,
+    /// Number of writes that were dropped since the process started.
+    dropped_count: u64,
+    /// The sequence number of the most recently dropped write.
+    last_dropped: u64,
 }
 
 /// Configuration of the write queue.
@@ -109,7 +121,10 @@ impl WriteQueue {
         let queue = Self {
             options,
             tx,
-            last_sequence: Mutex::new(u64::try_from(since_epoch.as_nanos()).unwrap_or_default()),
+            state: Mutex::new(QueueState {
+                last_sequence: u64::try_from(since_epoch.as_nanos()).unwrap_or_default(),
+                ..QueueState::default()
+            }),
             flushed_sequence: AtomicU64::new(0),
             batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
@@ -130,6 +145,7 @@ impl WriteQueue {
         if let Some(first) = statements.first_mut() {
             first.begins_queued_request = true;
         }
+        let dropped_at_arrival = self.dropped_count();
         let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
         let bytes = memory.bytes();
@@ -138,18 +154,19 @@ impl WriteQueue {
         let queued_at = Instant::now();
         let sequence = {
             // Send under the lock, so that queue order matches sequence number order.
-            let mut sequence = self.last_sequence.lock().unwrap_or_else(PoisonError::into_inner);
-            *sequence += 1;
+            let mut state = self.lock_state();
+            state.last_sequence += 1;
             slot.send(QueuedRequest {
                 identity,
                 statements,
-                sequence: *sequence,
+                sequence: state.last_sequence,
+                dropped_at_arrival,
                 queued_at,
                 bytes,
                 done: done_tx,
                 memory,
             });
-            *sequence
+            state.last_sequence
         };
         // Add one for the first request of the batch, which the flusher has already dequeued.
         if self.pending_count() + 1 >= self.batch_size() || self.is_draining.load(Ordering::Acquire) {
@@ -176,6 +193,39 @@ impl WriteQueue {
         self.flushed_sequence.load(Ordering::Acquire)
     }
 
+    /// Returns the number of queued requests that were dropped since the process started. This includes requests that
+    /// the node gave up on while their outcome was unknown.
+    pub fn dropped_count(&self) -> u64 {
+        self.lock_state().dropped_count
+    }
+
+    /// Records the `result` of the proposal that contained `request`, and sends the request's own result to its client.
+    /// Must be called in the order of the sequence numbers.
+    fn finish(&self, request: BatchedRequest, result: &QueueResult) {
+        let mut state = self.lock_state();
+        let result = match *result {
+            QueueResult::Failed { .. } if request.statement_count > 0 => {
+                state.dropped_count += 1;
+                state.last_dropped = request.sequence;
+                result.clone()
+            }
+            QueueResult::Applied(index) => state.result_after_earlier_writes(&request, index),
+            // A request without statements cannot fail itself.
+            QueueResult::Failed { .. } | QueueResult::EarlierWriteDropped { .. } => {
+                state.result_after_earlier_writes(&request, 0)
+            }
+        };
+        drop(state);
+        increment(&self.counters.queue.objects_tx);
+        self.flushed_sequence.store(request.sequence, Ordering::Release);
+        // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
+        request.done.send(result).ok();
+    }
+
+    fn lock_state(&self) -> MutexGuard<'_, QueueState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Returns the number of queue slots that are occupied or reserved by requests.
     pub fn pending_count(&self) -> usize {
         self.tx.max_capacity() - self.tx.capacity()
@@ -188,6 +238,19 @@ impl WriteQueue {
     }
 }
 
+impl QueueState {
+    /// Returns the result of `request`, whose own statements were applied at `index`.
+    fn result_after_earlier_writes(&self, request: &BatchedRequest, index: u64) -> QueueResult {
+        match self.dropped_count > request.dropped_at_arrival {
+            true => QueueResult::EarlierWriteDropped {
+                sequence: self.last_dropped,
+                index,
+            },
+            false => QueueResult::Applied(index),
+        }
+    }
+}
+
 /// A handle to a queued request.
 pub struct QueuedWrite {
     /// The sequence number of the request.
@@ -196,11 +259,18 @@ pub struct QueuedWrite {
     pub done: oneshot::Receiver<QueueResult>,
 }
 
-/// The result of a batch.
+/// The result of a batch, or of one of its requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QueueResult {
     /// The batch was applied at this log index; 0 if there was nothing to apply.
     Applied(u64),
+    /// The request was applied, but a write that was in the queue when the request arrived was dropped.
+    EarlierWriteDropped {
+        /// The sequence number of the last such write.
+        sequence: u64,
+        /// The log index at which the request was applied, as in [`Self::Applied`].
+        index: u64,
+    },
     /// The batch failed and will not be retried.
     Failed {
         /// Human-readable message.
@@ -217,6 +287,8 @@ pub(crate) struct QueuedRequest {
     identity: CallerIdentity,
     statements: Vec<Statement>,
     sequence: u64,
+    /// [`WriteQueue::dropped_count`] when the request arrived.
+    dropped_at_arrival: u64,
     queued_at: Instant,
     bytes: usize,
     done: oneshot::Sender<QueueResult>,
@@ -328,10 +400,9 @@ async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
 
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
-    let counters = service.counters();
+    let (queue, counters) = (service.queue(), service.counters());
     increment(&counters.queue.num_flush);
     let count = batch.requests.len();
-    let mut finished = Vec::with_capacity(count);
     match propose_batch(service, batch.statements, &batch.identity).await {
         // The leader has discarded the whole batch, possibly because of a single request. Propose each request
         // separately, so that only the requests that fail again are dropped.
@@ -342,23 +413,16 @@ async fn flush_batch(service: &Service, batch: Batch) {
                 let attempt = propose_batch(service, own, &batch.identity).await;
                 let result = retry_while_discarded(service, attempt, &batch.identity).await;
                 record_batch_result(counters, &result, std::slice::from_ref(&request));
-                finished.push((request, result));
+                queue.finish(request, &result);
             }
         }
         attempt => {
             let result = retry_while_discarded(service, attempt, &batch.identity).await;
             record_batch_result(counters, &result, &batch.requests);
-            finished.extend(batch.requests.into_iter().map(|request| (request, result.clone())));
+            for request in batch.requests {
+                queue.finish(request, &result);
+            }
         }
-    }
-    add(&counters.queue.objects_tx, count);
-    service
-        .queue()
-        .flushed_sequence
-        .store(batch.sequence, Ordering::Release);
-    for (request, result) in finished {
-        // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
-        request.done.send(result).ok();
     }
 }
 
@@ -406,13 +470,14 @@ async fn retry_while_discarded(
 fn record_batch_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
     let statements = requests.iter().map(|request| request.statement_count).sum();
     match result {
-        QueueResult::Applied(_) => {
+        QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => {
             increment(&counters.requests.queued_executions_ok);
             add(&counters.requests.queued_executions_num_stmts_tx, statements);
         }
         QueueResult::Failed { message, code } => {
             increment(&counters.requests.queued_executions_failed);
-            error!(%message, %code, requests = requests.len(), "dropping queued writes after a permanent failure");
+            let first_sequence = requests.first().map(|request| request.sequence);
+            error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
         }
     }
 }
@@ -556,8 +621,6 @@ struct Batch {
     /// The identity shared by all requests in the batch.
     identity: CallerIdentity,
     statements: Vec<Statement>,
-    /// The sequence number of the last request in the batch.
-    sequence: u64,
     bytes: usize,
     /// Whether the batch contains a request that needs its own log entry.
     needs_own_entry: bool,
@@ -566,6 +629,8 @@ struct Batch {
 
 /// A request whose statements are in a [`Batch`].
 struct BatchedRequest {
+    sequence: u64,
+    dropped_at_arrival: u64,
     statement_count: usize,
     done: oneshot::Sender<QueueResult>,
     _memory: Reservation,
@@ -581,9 +646,10 @@ impl Batch {
     fn add(&mut self, item: QueuedRequest) {
         self.needs_own_entry = item.needs_own_entry();
         self.identity = item.identity;
-        self.sequence = item.sequence;
         self.bytes += item.bytes;
         self.requests.push(BatchedRequest {
+            sequence: item.sequence,
+            dropped_at_arrival: item.dropped_at_arrival,
             statement_count: item.statements.len(),
             done: item.done,
             _memory: item.memory,

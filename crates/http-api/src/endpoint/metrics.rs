@@ -190,6 +190,11 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
         "Number of writes waiting in the write queue.",
         queue.pending_count(),
     );
+    page.write_counter(
+        "quorlite_queue_dropped_writes_total",
+        "Total number of queued write requests that were accepted and then dropped.",
+        queue.dropped_count(),
+    );
     page.write_events("quorlite_queue_events_total", "queue", counters.queue.all());
 }
 

@@ -407,6 +407,9 @@ pub(super) fn to_nonzero_micros(duration: Duration) -> u64 {
 /// The error message for a queued write with the `wait` parameter that times out before it is applied.
 const WAIT_TIMEOUT_MESSAGE: &str = "queue wait timeout";
 
+/// The error code for a request with the `wait` parameter if a write ahead of it in the queue was dropped.
+const QUEUED_WRITE_DROPPED: &str = "queued_write_dropped";
+
 /// The error message when the write queue is full.
 const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 
@@ -485,6 +488,17 @@ async fn wait_for_queued_write(
     match tokio::time::timeout_at(deadline, queued.done).await {
         Ok(Ok(QueueResult::Applied(index))) => {
             let mut response = queued_write_response(request, queued.sequence, None);
+            response.index = index;
+            response
+        }
+        Ok(Ok(QueueResult::EarlierWriteDropped { sequence, index })) => {
+            // Omit the reason, because the dropped write may belong to another user.
+            let message = format!(
+                "queued write {sequence} was ahead of this request and was dropped; see the node's log for the reason; \
+                 do not resend the statements of this request, which were executed"
+            );
+            let failed = (message, QUEUED_WRITE_DROPPED.to_owned());
+            let mut response = queued_write_response(request, queued.sequence, Some(failed));
             response.index = index;
             response
         }

@@ -40,6 +40,7 @@ const ERROR_CODE_SEARCH_PATTERNS: &[&str] = &[
     "WriteReply::failed(",
     "request_failed(",
     "reject_write(index",
+    "QUEUED_WRITE_DROPPED.to_owned()",
     "FailureKind::Transaction",
     "FailureKind::WriteDiscarded => Some(",
 ];

@@ -91,5 +91,8 @@ async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
         matches!(&result, QueueResult::Failed { message, .. } if message.contains("canceled")),
         "{result:?}"
     );
-    assert_eq!(innocent.done.await.unwrap(), QueueResult::Applied(before + 1));
+    let (sequence, index) = (endless.sequence, before + 1);
+    let result = innocent.done.await.unwrap();
+    assert_eq!(result, QueueResult::EarlierWriteDropped { sequence, index });
+    assert_eq!(service.queue().dropped_count(), 1);
 }

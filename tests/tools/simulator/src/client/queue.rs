@@ -72,7 +72,10 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
     };
     match (response.status, response.envelope()) {
         (503, _) => Outcome::Rejected,
-        (200, Some(envelope)) if envelope.error.is_none() => {
+        // After `queued_write_dropped`, this write was applied. The client of the dropped write checks the reason.
+        (200, Some(envelope))
+            if envelope.error.is_none() || envelope.code.as_deref() == Some("queued_write_dropped") =>
+        {
             world.counts.add("queued writes done");
             Outcome::Acknowledged {
                 index: response.index.unwrap_or(0),

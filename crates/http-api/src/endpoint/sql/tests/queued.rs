@@ -190,3 +190,44 @@ async fn requests_with_temp_tables_share_a_batch_but_not_the_tables() {
         assert!(metrics.contains("{event=\"num_flush\"} 1\n"), "{metrics}");
     }
 }
+
+#[tokio::test]
+async fn waiting_fails_only_if_a_write_that_was_in_the_queue_is_dropped() {
+    let server = TestServer::without_leader_with(|_, service| {
+        service.queue.batch_size = 1;
+        service.queue.transaction = true;
+    })
+    .await;
+    // The write stays in the queue until there is a leader, and then fails as a whole.
+    let dropped = server
+        .post("/db/execute?queue&noleader", r#"["BEGIN", "SELECT 1"]"#)
+        .await;
+    let create = r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b)", "INSERT INTO t(b) VALUES('b')"]"#;
+    let elect_when_queued = async {
+        let mut poll = tokio::time::interval(Duration::from_millis(5));
+        while !server.get("/metrics").await.body.contains("{event=\"objects_rx\"} 3\n") {
+            poll.tick().await;
+        }
+        server.node.as_ref().unwrap().bootstrap().await;
+    };
+    let (empty, write, ()) = tokio::join!(
+        server.post("/db/execute?queue&noleader&wait", "[]"),
+        server.post("/db/execute?queue&noleader&wait", create),
+        elect_when_queued
+    );
+    for body in [&empty.body, &write.body] {
+        assert!(body.contains(r#""code":"queued_write_dropped""#), "{body}");
+        assert!(
+            body.contains(&format!("queued write {} ", sequence_number(&dropped))),
+            "{body}"
+        );
+    }
+    assert_eq!(table_contents(&server).await, "b");
+    let later = server.post("/db/execute?queue&wait", "[]").await;
+    assert!(!later.body.contains("error"), "{}", later.body);
+    let metrics = server.get("/metrics").await.body;
+    assert!(
+        metrics.contains("\nquorlite_queue_dropped_writes_total 1\n"),
+        "{metrics}"
+    );
+}
