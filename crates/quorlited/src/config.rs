@@ -108,7 +108,7 @@ pub struct ClusterConfig {
 /// Configuration of graceful shutdown.
 #[derive(Clone, Copy, Debug)]
 pub struct ShutdownConfig {
-    /// Maximum time to wait for in-flight requests.
+    /// Maximum time to wait for in-flight requests and queued writes.
     pub drain_timeout: Duration,
     /// How long the node keeps serving requests after SIGTERM. During this time `/readyz` fails, so that load balancers
     /// can stop routing to the node.

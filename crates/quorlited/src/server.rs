@@ -15,7 +15,8 @@
 //!   (docs/operations/upgrades.md, "Startup sequence").
 //! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
 //!   the new leader.
-//! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely.
+//! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely. With the
+//!   default flags, a healthy node exits within 8 seconds, before Docker kills it.
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -47,6 +48,7 @@ use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use store::{Node, PageCacheBudget};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use tokio::time::error::Elapsed;
 use tracing::{info, warn};
 
@@ -64,6 +66,9 @@ const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
 /// a long-running write could delay the exit for hours.
 const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time that closing the store may take in addition to the unused part of `-drain-timeout`.
+const STORE_CLOSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Timeout for closing the store of an `-ephemeral` node, whose data is about to be deleted.
 const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -323,7 +328,8 @@ impl RunningServer {
         }
     }
 
-    /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error.
+    /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error. Also fails if queued writes
+    /// are lost during the shutdown.
     async fn shutdown(mut self, reason: StopReason, shutdown: ShutdownConfig) -> Result<()> {
         let name = match reason {
             StopReason::Signal(name) => name,
@@ -336,6 +342,9 @@ impl RunningServer {
         info!(signal = name, "stopping");
         process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
+        let queue = self.service.queue();
+        let dropped_earlier = queue.dropped_count();
+        queue.begin_drain();
         // `/readyz` now fails. After SIGTERM, keep serving for a while so that load balancers can notice the failure
         // and stop routing to this node. The delay is skipped for SIGINT (Ctrl-C).
         if name == SIGTERM {
@@ -343,6 +352,9 @@ impl RunningServer {
         }
         self.backups.stop_uploader().await;
         if shutdown.leaves_cluster {
+            // A node that has left the cluster cannot submit writes.
+            queue.close();
+            self.service.drain(async {}, shutdown.drain_timeout).await;
             join::leave(&self.node, &self.service)
                 .await
                 .map_err(error_with_causes)?;
@@ -352,33 +364,47 @@ impl RunningServer {
             transfer_leadership_before_shutdown(&self.node).await;
         }
         self.http_shutdown.stop();
-        let drained = async {
-            if let Err(error) = self.http.await {
+        let drain_started = Instant::now();
+        let requests = async {
+            if let Err(error) = (&mut self.http).await {
                 warn!(%error, "HTTP listener failed");
             }
-            // Clients have already received a response for their queued writes, so submit the remaining writes to the
-            // current leader before exiting.
-            self.service.queue().drain().await;
         };
-        if tokio::time::timeout(shutdown.drain_timeout, drained).await.is_err() {
+        if !self.service.drain(requests, shutdown.drain_timeout).await {
             warn!(after = ?shutdown.drain_timeout, "timed out waiting for in-flight requests and queued writes (-drain-timeout); canceling the \
                  remaining requests and writes");
         }
+        // A request that is still running must not queue a write that would be missing from the count below.
+        queue.close();
         self.backups.stop_archiver().await;
         if let Some(cdc) = self.cdc {
             // A timeout is harmless here: undelivered changes remain on disk and are delivered later.
             cdc.stop().await.ok();
         }
         self.inter_node.abort();
-        let closed = tokio::time::timeout(STORE_CLOSE_TIMEOUT, self.node.shutdown());
-        if closed.await.is_err() {
-            // Exit without waiting for the store. This is equivalent to a crash, which is safe because committed
-            // entries are durable in the Raft log and are replayed at the next startup.
-            warn!(after = ?STORE_CLOSE_TIMEOUT, "timed out closing the database; unapplied entries will be replayed from the Raft log at the next \
-                 startup");
-        }
+        let unused_time = shutdown.drain_timeout.saturating_sub(drain_started.elapsed());
+        close_store(
+            &self.node,
+            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + unused_time),
+        )
+        .await;
         info!("stopped");
-        Ok(())
+        match queue.unapplied_count() - dropped_earlier {
+            0 => Ok(()),
+            lost => Err(anyhow!(
+                "could not apply {lost} of the queued writes before stopping; they may be lost; see the log for the reason"
+            )),
+        }
+    }
+}
+
+/// Closes the store, unless that takes longer than `timeout`.
+async fn close_store(node: &Node, timeout: Duration) {
+    if tokio::time::timeout(timeout, node.shutdown()).await.is_err() {
+        // Exit without waiting for the store. This is equivalent to a crash, which is safe because committed entries
+        // are durable in the Raft log and are replayed at the next startup.
+        warn!(after = ?timeout, "timed out closing the database; unapplied entries will be replayed from the Raft log at the next \
+             startup");
     }
 }
 

@@ -31,7 +31,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "Operation",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 20, 30"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 20, 30, 40"
     )]
     pub operation: Option<Operation>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -94,6 +94,9 @@ pub enum Operation {
     /// Returns the stored reply of a write whose outcome is unknown, or makes sure that the write never takes effect.
     #[prost(message, tag = "30")]
     Resolve(AbortTransaction),
+    /// Gives priority to the queued writes of a node that is shutting down.
+    #[prost(message, tag = "40")]
+    Expedite(ExpediteRequest),
 }
 
 /// Where an operation can run.
@@ -277,6 +280,17 @@ pub struct StepDownRequest {
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct VerifyRequest {}
 
+/// The arguments of [`Node::expedite_writes`]; see [`Operation::Expedite`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ExpediteRequest {
+    /// The series of the idempotency keys that the node attaches to its queued writes.
+    #[prost(fixed64, tag = "1")]
+    pub series_id: u64,
+    /// The execution time after which such a write is canceled, in microseconds, or `None` for no limit.
+    #[prost(uint64, optional, tag = "2")]
+    pub execution_time_max_us: Option<u64>,
+}
+
 impl From<Operation> for ForwardedRequest {
     fn from(operation: Operation) -> Self {
         Self {
@@ -327,6 +341,13 @@ impl Operation {
             Self::Load(load) => node.finish_load(load.into(), timeout).await?,
             Self::Resolve(abort) => node.resolve_write_outcome(abort.clone(), timeout).await?,
             Self::Verify(_) => node.verify(timeout).await?,
+            Self::Expedite(request) => {
+                let time_max = request
+                    .execution_time_max_us
+                    .map_or(Duration::MAX, Duration::from_micros);
+                node.expedite_writes(request.series_id, time_max);
+                WriteReply::default()
+            }
             Self::ChangeSettings(change) => node.change_settings(change.clone(), timeout).await?,
         };
         Ok(OperationResponse::Reply(reply))
@@ -343,6 +364,8 @@ impl Operation {
             Self::Backup(_) => Permission::Backup,
             Self::LoadChunk(_) | Self::Load(_) | Self::ChangeSettings(_) => Permission::Load,
             Self::Verify(_) => Permission::Snapshot,
+            // No client can start this operation, and only cluster members can forward operations.
+            Self::Expedite(_) => Permission::Public,
             Self::Begin(begin) => begin.required_permission(),
             Self::Transact(statements) => statements.token.required_permission(),
             Self::End(end) => end.token.required_permission(),
@@ -370,6 +393,7 @@ impl Operation {
             | Self::End(_)
             | Self::Commit(_)
             | Self::Resolve(_)
+            | Self::Expedite(_)
             | Self::Abort(_) => {
                 return None;
             }
@@ -387,6 +411,7 @@ impl Operation {
             Self::Backup(_) => "backup",
             Self::LoadChunk(_) | Self::Load(_) => "load",
             Self::Verify(_) => "verify",
+            Self::Expedite(_) => "expedite",
             Self::ChangeSettings(_) => "change settings",
             Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => "transaction",
         };
@@ -416,6 +441,7 @@ impl Operation {
             | Self::Load(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::Expedite(_)
             | Self::ChangeSettings(_)
             | Self::Commit(_)
             | Self::Abort(_) => RunsOn::Leader,
@@ -470,6 +496,7 @@ impl Operation {
             | Self::LoadChunk(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::Expedite(_)
             | Self::ChangeSettings(_)
             | Self::Begin(_)
             | Self::Transact(_)
@@ -498,6 +525,7 @@ impl Operation {
             | Self::LoadChunk(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::Expedite(_)
             | Self::ChangeSettings(_) => true,
         };
         if is_safe {

@@ -40,6 +40,7 @@ use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::operation::{ForwardedRequest, Operation, SqlRequest};
 use crate::{Caller, Service, ServiceInner, sql};
 
+mod shutdown;
 #[cfg(test)]
 mod tests;
 
@@ -91,6 +92,10 @@ pub struct WriteQueue {
 struct QueueState {
     /// The sequence number of the most recently queued request.
     last_sequence: u64,
+    /// Number of writes that have been queued and have no result yet.
+    unfinished_count: u64,
+    /// Whether new requests are rejected.
+    is_closed: bool,
     /// Number of writes that were dropped since the process started.
     dropped_count: u64,
     /// The sequence number of the most recently dropped write.
@@ -134,8 +139,8 @@ impl WriteQueue {
     }
 
     /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is the
-    /// memory that was reserved for the statements from [`Share::QueuedWrites`]. Returns `None` if the [`QueueFlusher`]
-    /// task has stopped.
+    /// memory that was reserved for the statements from [`Share::QueuedWrites`]. Returns `None` if the queue is
+    /// closed or the [`QueueFlusher`] task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
@@ -149,12 +154,16 @@ impl WriteQueue {
         let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
         let bytes = memory.bytes();
-        increment(&self.counters.queue.objects_rx);
-        add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
         let queued_at = Instant::now();
         let sequence = {
             // Send under the lock, so that queue order matches sequence number order.
             let mut state = self.lock_state();
+            if state.is_closed {
+                return None;
+            }
+            increment(&self.counters.queue.objects_rx);
+            add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
+            state.unfinished_count += u64::from(!statements.is_empty());
             state.last_sequence += 1;
             slot.send(QueuedRequest {
                 identity,
@@ -175,18 +184,6 @@ impl WriteQueue {
         Some(QueuedWrite { sequence, done })
     }
 
-    /// Waits until all currently queued requests have been flushed. After this call, the queue always flushes partial
-    /// batches immediately instead of waiting for them to fill.
-    pub async fn drain(&self) {
-        self.is_draining.store(true, Ordering::Release);
-        let memory = Reservation::new(Share::QueuedWrites);
-        // Queue an empty request as a marker. It completes only after all requests that were queued before it.
-        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), memory).await {
-            // An error means that the flusher has stopped, so there is nothing to wait for.
-            queued.done.await.ok();
-        }
-    }
-
     /// Returns the sequence number of the last request in the most recently finished batch, or 0 if no batch has
     /// finished yet.
     pub fn flushed_sequence(&self) -> u64 {
@@ -203,6 +200,7 @@ impl WriteQueue {
     /// Must be called in the order of the sequence numbers.
     fn finish(&self, request: BatchedRequest, result: &QueueResult) {
         let mut state = self.lock_state();
+        state.unfinished_count -= u64::from(request.statement_count > 0);
         let result = match *result {
             QueueResult::Failed { .. } if request.statement_count > 0 => {
                 state.dropped_count += 1;

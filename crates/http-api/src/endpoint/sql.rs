@@ -458,7 +458,7 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
             response.is_volatile = true;
             response
         }
-        Ok(None) => response::retry_later(Error::from(FailureKind::NoLeader)),
+        Ok(None) => response::retry_later("this node is stopping; send the request to another node"),
         Err(_) => response::retry_later(QUEUE_FULL_MESSAGE),
     }
 }

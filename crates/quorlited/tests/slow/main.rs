@@ -14,6 +14,7 @@ mod differential;
 mod discovery;
 mod memory_limit;
 mod recovery;
+mod shutdown;
 
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support"]

@@ -21,10 +21,12 @@
 //! * Each entry records the position at which the leader executed it, and has no effect at any other position
 //!   ([`Command::executed_at`]). A batch is appended atomically, so an entry that is at its position follows exactly
 //!   the entries that it followed on the leader.
-//! * Clients take turns, so one client's backlog delays another client by at most one write.
+//! * Clients take turns, so one client's backlog delays another client by at most one write. The exception is a node
+//!   that is shutting down; see [`expedite`].
 
 mod active;
 mod batch;
+mod expedite;
 pub(super) mod proposer;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -39,7 +41,7 @@ use parking_lot::Mutex;
 use protocol::entry::{Command, CommandAction, LoadFormat};
 use protocol::request::{KeyOrigin, Statement, WriteReply};
 use sqlite::Interrupt;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
@@ -98,6 +100,8 @@ pub(crate) struct WriteQueue {
     quorum_memory_bytes: AtomicI64,
     /// The lowest of the voters' memory limits for one write, in bytes.
     smallest_memory_bytes: AtomicI64,
+    /// The key series whose writes are expedited, newest first.
+    expedited_series: watch::Sender<Vec<u64>>,
 }
 
 #[derive(Default)]
@@ -108,6 +112,8 @@ struct QueueState {
     waiting: BTreeSet<Ticket>,
     /// Requests from a discarded batch, which run before `waiting`. May contain requests that have since completed.
     requeued: VecDeque<Ticket>,
+    /// Requests that run before both `requeued` and `waiting`; see [`expedite`].
+    expedited: BTreeSet<Ticket>,
     /// The client that was served last.
     last_client_id: u64,
     running: Option<RunningRequest>,
@@ -174,6 +180,7 @@ impl WriteQueue {
             last_id: AtomicU64::new(0),
             quorum_memory_bytes: AtomicI64::new(i64::MAX),
             smallest_memory_bytes: AtomicI64::new(i64::MAX),
+            expedited_series: watch::Sender::default(),
         }
     }
 
@@ -231,6 +238,7 @@ impl QueueState {
             return;
         };
         self.waiting.remove(&ticket);
+        self.expedited.remove(&ticket);
         if let Some(running) = self.running.as_ref().filter(|running| running.ticket == ticket) {
             running.interrupt.request();
         }
@@ -263,6 +271,9 @@ impl QueueState {
 
     /// Returns the request that runs next.
     fn peek(&mut self) -> Option<Ticket> {
+        if let Some(ticket) = self.expedited.first() {
+            return Some(*ticket);
+        }
         while let Some(ticket) = self.requeued.front() {
             if self.requests.contains_key(ticket) {
                 return Some(*ticket);
@@ -293,7 +304,7 @@ impl QueueState {
 
     /// Removes `ticket`, which [`Self::peek`] has returned, from the requests that are waiting.
     fn advance_past(&mut self, ticket: Ticket) {
-        if !self.waiting.remove(&ticket) {
+        if !self.expedited.remove(&ticket) && !self.waiting.remove(&ticket) {
             self.requeued.pop_front();
         }
         self.last_client_id = ticket.client_id;
@@ -375,8 +386,15 @@ impl Node {
             is_running: false,
             ..self.make_active_write(command.statements())
         };
-        let acquired = self.run_as_active_write(waiting, self.inner.write_lock.acquire_permit(deadline));
-        let acquired = acquired.await.and_then(|permit| permit.ok_or(LOCK_TIMEOUT_ERROR));
+        let acquiring = async {
+            tokio::select! {
+                biased;
+                permit = self.inner.write_lock.acquire_permit(deadline) => permit.map(Some).ok_or(LOCK_TIMEOUT_ERROR),
+                // At worst, this makes the transaction that holds the lock fail with a conflict.
+                () = self.inner.write_queue.wait_until_expedited(&command) => Ok(None),
+            }
+        };
+        let acquired = self.run_as_active_write(waiting, acquiring).await.flatten();
         drop(memory);
         match acquired {
             Ok(_permit) => self.submit(command, options, deadline).await,
@@ -401,6 +419,7 @@ impl Node {
         };
         let mut cancel = CancelOnDrop((!has_own_key(&command)).then_some((queue, ticket)));
         let (completion, mut completed) = oneshot::channel();
+        let is_expedited = queue.is_expedited(&command);
         let request = Request {
             command,
             options,
@@ -418,6 +437,9 @@ impl Node {
             }
             state.requests.insert(ticket, Box::new(request));
             state.waiting.insert(ticket);
+            if is_expedited {
+                queue.expedite(&mut state, ticket);
+            }
         }
         queue.submitted_count.fetch_add(1, Ordering::Relaxed);
         queue.submitted.notify_one();

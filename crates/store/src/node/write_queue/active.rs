@@ -33,6 +33,8 @@ pub struct ActiveWrite {
     pub is_running: bool,
     /// True for a statement of a read-only transaction, which is listed here because it also runs in a fork.
     pub is_read_only: bool,
+    /// True for a batch of queued requests (`/db/execute?queue`), which their clients consider accepted.
+    pub is_acknowledged: bool,
 }
 
 /// A write that [`Node::active_writes`] reports although it is not in the write queue, e.g. because it is waiting for
@@ -70,6 +72,7 @@ impl Node {
                 age: request.submitted_at.elapsed(),
                 is_running: request.phase == Phase::Running,
                 is_read_only: false,
+                is_acknowledged: is_queued_batch(request.command.statements().next()),
             })
         });
         let unqueued = state.unqueued.values().map(|unqueued| ActiveWrite {
@@ -98,8 +101,10 @@ impl Node {
         &self,
         statements: impl Iterator<Item = &'s Statement>,
     ) -> ActiveWrite {
+        let mut statements = statements.peekable();
         ActiveWrite {
             id: self.next_query_id(),
+            is_acknowledged: is_queued_batch(statements.peek().copied()),
             sql: join_sql(statements),
             client: None,
             age: Duration::ZERO,
@@ -131,6 +136,10 @@ impl Node {
         let is_listed = queue.state.lock().unqueued.remove(&id).is_some();
         output.filter(|_| is_listed).ok_or(Error::WriteCanceled)
     }
+}
+
+fn is_queued_batch(first_statement: Option<&Statement>) -> bool {
+    first_statement.is_some_and(|statement| statement.begins_queued_request)
 }
 
 /// Returns the text for [`ActiveWrite::sql`].

@@ -1,0 +1,142 @@
+//! Tests that a node with the default shutdown flags flushes its queued writes after SIGTERM, despite slow writes.
+
+use std::time::{Duration, Instant};
+
+use hyper::Method;
+use serde_json::{Value, json};
+
+use crate::support::cluster::TestCluster;
+use crate::support::server::{TestServer, temp_data_dir};
+
+const ENDLESS_WRITE: &str =
+    r#"["INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c"]"#;
+
+/// The documented limit. Docker kills a process 10 seconds after SIGTERM.
+const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(8);
+
+async fn create_table(server: &TestServer) {
+    let created = server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    assert!(!created.contains("error"), "{created}");
+}
+
+async fn queue_write(server: &TestServer, body: &str) {
+    assert_eq!(server.post("/db/execute?queue&noleader", body).await.status, 200);
+}
+
+async fn wait_for_running_write(leader: &TestServer) {
+    let is_listed = |listed: Value| listed["queries"][0]["kind"] == "write";
+    leader
+        .wait_for("/quorlite/queries", |response| is_listed(response.json()))
+        .await;
+}
+
+/// Sends SIGTERM, and returns when it was sent.
+fn terminate(server: &TestServer) -> Instant {
+    server.send_signal("TERM");
+    Instant::now()
+}
+
+async fn assert_exits_in_time(server: &mut TestServer, terminated_at: Instant, code: i32) {
+    assert_eq!(server.wait_for_exit().await.code(), Some(code), "{}", server.log());
+    assert!(terminated_at.elapsed() < SHUTDOWN_TIME_MAX, "{}", server.log());
+}
+
+async fn read_rows(server: &TestServer) -> Value {
+    let rows = server.get("/db/query?level=linearizable&q=SELECT+a+FROM+t").await;
+    rows.json()["results"][0]["values"].take()
+}
+
+#[tokio::test]
+async fn slow_write_is_canceled_and_the_queue_is_flushed() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut server = TestServer::start(&dir, &[]).await;
+    create_table(&server).await;
+    let stop = async {
+        wait_for_running_write(&server).await;
+        queue_write(&server, r#"["INSERT INTO t VALUES(1)"]"#).await;
+        terminate(&server)
+    };
+    let key = [("idempotency-key", "slow")];
+    let (slow, terminated_at) = tokio::join!(server.send(Method::POST, "/db/execute", &key, ENDLESS_WRITE), stop);
+    assert!(slow.body.contains("write_discarded"), "{}", slow.body);
+    assert_exits_in_time(&mut server, terminated_at, 0).await;
+    assert_eq!(read_rows(&TestServer::start(&dir, &[]).await).await, json!([[1]]));
+}
+
+#[tokio::test]
+async fn queue_is_flushed_while_a_transaction_holds_the_write_lock() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut server = TestServer::start(&dir, &["-txn-lock-idle-timeout=10m"]).await;
+    create_table(&server).await;
+    let started = server.post("/db/transaction", r#"{"mode":"write"}"#).await.json();
+    let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
+    let insert = r#"["INSERT INTO t VALUES(1)"]"#;
+    assert_eq!(
+        server.send(Method::POST, "/db/execute", &within, insert).await.status,
+        200
+    );
+    queue_write(&server, r#"["INSERT INTO t VALUES(2)"]"#).await;
+    let terminated_at = terminate(&server);
+    assert_exits_in_time(&mut server, terminated_at, 0).await;
+    assert_eq!(read_rows(&TestServer::start(&dir, &[]).await).await, json!([[2]]));
+}
+
+#[tokio::test]
+async fn follower_flushes_its_queue_ahead_of_a_slow_write_on_the_leader() {
+    let mut cluster = TestCluster::form().await;
+    let mut follower = cluster.nodes.remove(1);
+    let leader = &cluster.nodes[0];
+    create_table(leader).await;
+    let stop = async {
+        wait_for_running_write(leader).await;
+        queue_write(&follower, r#"["INSERT INTO t VALUES(1)"]"#).await;
+        let terminated_at = terminate(&follower);
+        assert_exits_in_time(&mut follower, terminated_at, 0).await;
+        assert_eq!(read_rows(leader).await, json!([[1]]));
+    };
+    tokio::select! {
+        response = leader.post("/db/execute", ENDLESS_WRITE) => panic!("the slow write ended: {}", response.body),
+        () = stop => {}
+    }
+}
+
+#[tokio::test]
+async fn only_the_slow_write_in_the_queue_is_lost() {
+    let mut cluster = TestCluster::form().await;
+    let mut leader = cluster.nodes.remove(0);
+    create_table(&leader).await;
+    for body in [
+        r#"["INSERT INTO t VALUES(1)"]"#,
+        ENDLESS_WRITE,
+        r#"["INSERT INTO t VALUES(2)"]"#,
+    ] {
+        queue_write(&leader, body).await;
+    }
+    let terminated_at = terminate(&leader);
+    assert_exits_in_time(&mut leader, terminated_at, 1).await;
+    leader.wait_for_log("could not apply 1 of the queued writes").await;
+    assert_eq!(read_rows(&cluster.nodes[0]).await, json!([[1], [2]]));
+}
+
+#[tokio::test]
+async fn node_without_a_leader_reports_its_lost_writes() {
+    let mut cluster = TestCluster::form().await;
+    cluster.nodes[0].send_signal("KILL");
+    cluster.nodes[1].send_signal("KILL");
+    cluster.nodes[0].wait_for_exit().await;
+    let follower = &mut cluster.nodes[2];
+    queue_write(follower, r#"["CREATE TABLE t(a)"]"#).await;
+    let terminated_at = terminate(follower);
+    assert_exits_in_time(follower, terminated_at, 1).await;
+}
+
+#[tokio::test]
+async fn node_flushes_its_queue_before_it_leaves_the_cluster() {
+    let mut cluster = TestCluster::form_with(&["-raft-cluster-remove-shutdown", "-write-queue-timeout=1h"]).await;
+    create_table(&cluster.nodes[0]).await;
+    let follower = &mut cluster.nodes[2];
+    queue_write(follower, r#"["INSERT INTO t VALUES(1)"]"#).await;
+    let terminated_at = terminate(follower);
+    assert_exits_in_time(follower, terminated_at, 0).await;
+    assert_eq!(read_rows(&cluster.nodes[0]).await, json!([[1]]));
+}

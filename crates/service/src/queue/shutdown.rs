@@ -1,0 +1,112 @@
+//! Flushes the write queue when the node shuts down.
+//!
+//! A container runtime kills the process about 10 seconds after SIGTERM, but a write may run for a minute or longer.
+//! Three measures keep slow writes that are not in the log yet from delaying the shutdown:
+//!
+//! * If the queue does not empty promptly, the leader runs this node's batches before all other writes; see
+//!   [`store::Node::expedite_writes`].
+//! * A slow write in the queue is canceled, so that the writes behind it are not lost too.
+//! * Shortly before the timeout, the other writes on this node are canceled, so that their clients learn that the
+//!   writes had no effect.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::{debug, warn};
+
+use crate::operation::{ExpediteRequest, Operation};
+use crate::queue::WriteQueue;
+use crate::{Caller, Service};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Timeout for one request to expedite the queued writes.
+const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl WriteQueue {
+    /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
+    pub fn begin_drain(&self) {
+        self.is_draining.store(true, Ordering::Release);
+        self.batch_ready.notify_one();
+    }
+
+    /// Rejects all further requests.
+    pub fn close(&self) {
+        self.lock_state().is_closed = true;
+    }
+
+    /// Returns the number of writes that were queued and are not known to be applied. It includes
+    /// [`Self::dropped_count`].
+    pub fn unapplied_count(&self) -> u64 {
+        let state = self.lock_state();
+        state.unfinished_count + state.dropped_count
+    }
+
+    fn unfinished_count(&self) -> u64 {
+        self.lock_state().unfinished_count
+    }
+}
+
+impl Service {
+    /// Waits until `requests` has completed and the write queue is empty, and interrupts slow writes as necessary.
+    /// Returns false if `timeout` expires first.
+    pub async fn drain(&self, requests: impl Future<Output = ()>, timeout: Duration) -> bool {
+        let deadline = Instant::now() + timeout;
+        let drained = async {
+            requests.await;
+            while self.queue().unfinished_count() > 0 {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            drained = timeout_at(deadline, drained) => drained.is_ok(),
+            never = self.expedite_queue_after(timeout / 10, deadline) => match never {},
+            never = self.cancel_writes_after(timeout / 5 * 4) => match never {},
+        }
+    }
+
+    /// After `delay`, keeps requesting that the leader expedite the queued writes. The request is repeated because the
+    /// leader may change, and because the limit on the execution time shrinks as `deadline` approaches.
+    async fn expedite_queue_after(&self, delay: Duration, deadline: Instant) -> Infallible {
+        let Ok(backend) = self.backend() else {
+            return pending().await;
+        };
+        sleep(delay).await;
+        loop {
+            let unfinished_count = self.queue().unfinished_count();
+            if unfinished_count > 0 {
+                // A write is canceled once it has run for half as long as the time that remains, so each slow write
+                // leaves two thirds of the time to the writes behind it. The last write may use all of the time.
+                let time_max = deadline.saturating_duration_since(Instant::now()) / 2;
+                let request = ExpediteRequest {
+                    series_id: backend.queue_keys.series_id,
+                    execution_time_max_us: u64::try_from(time_max.as_micros())
+                        .ok()
+                        .filter(|_| unfinished_count > 1),
+                };
+                let caller = Caller::internal(EXPEDITE_TIMEOUT);
+                if let Err(error) = self.run_on_leader(&caller, Operation::Expedite(request)).await {
+                    debug!(%error, "could not expedite the queued writes");
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// After `delay`, keeps canceling the writes on this node whose clients are still waiting for a response.
+    async fn cancel_writes_after(&self, delay: Duration) -> Infallible {
+        sleep(delay).await;
+        loop {
+            for write in self.active_writes() {
+                if !write.is_acknowledged && !write.is_read_only && self.cancel_query(write.id) {
+                    warn!(id = write.id, age = ?write.age, "canceled a slow write because this node is stopping");
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
