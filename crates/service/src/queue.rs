@@ -26,7 +26,7 @@ use std::time::{Duration, SystemTime};
 
 use auth::CallerIdentity;
 use common::Backoff;
-use memory::{Reservation, Share};
+use memory::Reservation;
 use protocol::request::{OutcomeKind, Statement, WriteReply};
 use protocol::rows::RowEncoder;
 use sql_syntax::{begins_with, contains_word};
@@ -139,8 +139,8 @@ impl WriteQueue {
     }
 
     /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is the
-    /// memory that was reserved for the statements from [`Share::QueuedWrites`]. Returns `None` if the queue is
-    /// closed or the [`QueueFlusher`] task has stopped.
+    /// memory that was reserved for the statements from [`memory::Share::QueuedWrites`]. Returns `None` if the queue
+    /// is closed or the [`QueueFlusher`] task has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
