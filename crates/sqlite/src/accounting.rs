@@ -74,9 +74,19 @@ struct MemoryAccount {
     granted: Cell<i64>,
     /// The memory limit in bytes if the current statement is a write, or `None` for a read.
     write_bytes_max: Cell<Option<i64>>,
+    scan: Cell<ScanState>,
     reservation: RefCell<Reservation>,
     /// Why the current read was denied more memory.
     denial: Cell<Option<Exhausted>>,
+}
+
+/// Whether a thread is in [`run_scan`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ScanState {
+    Inactive,
+    Running,
+    /// The scan has been denied memory.
+    Denied,
 }
 
 thread_local! {
@@ -87,6 +97,7 @@ thread_local! {
             used: Cell::new(0),
             granted: Cell::new(i64::MAX),
             write_bytes_max: Cell::new(None),
+            scan: Cell::new(ScanState::Inactive),
             reservation: RefCell::new(Reservation::new(Share::Results)),
             denial: Cell::new(None),
         })
@@ -99,6 +110,7 @@ thread_local! {
 /// | --- | --- | --- |
 /// | read | [`Share::Results`] is exhausted, or the memory monitor cancels the read | the read fails |
 /// | write | exceeds its own limit | the leader discards the write; a follower pauses applying entries (invariant D4) |
+/// | [scan](run_scan) | scans and writes together exceed half of the node's memory | the scan fails |
 ///
 /// The memory monitor (`memory::start_backstop`) cancels the largest requests when the process is near its memory
 /// limit. A write is counted toward [`Share::Apply`], but never fails because the node's memory pool is exhausted.
@@ -123,6 +135,7 @@ impl MemoryScope {
                 .granted
                 .set(RESERVATION_STEP_BYTES.min(write_bytes_max.unwrap_or(i64::MAX)));
             account.write_bytes_max.set(write_bytes_max);
+            account.scan.set(ScanState::Inactive);
             account.reservation.replace(Reservation::new(share));
             account.denial.set(None);
         });
@@ -148,6 +161,75 @@ impl Drop for MemoryScope {
     }
 }
 
+/// Runs `scan`, which reads a whole database, with a memory limit. `what` names the scan in the error message.
+///
+/// SQLite reads each value as a whole, and the database may come from a client or from a node with more memory. A scan
+/// is counted toward [`Share::Apply`] and has the limit of a committed write, so that it can read every value that this
+/// node was able to write. Must not be called inside a [`MemoryScope`].
+///
+/// # Errors
+///
+/// Returns [`Error::OutOfMemory`] if the scan was denied memory, regardless of its result. An integrity check, for
+/// example, can report a failed allocation as corruption.
+pub(crate) fn run_scan<T>(what: &str, scan: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    let _memory_scope = MemoryScope::begin(Share::Apply, None);
+    ACCOUNT.with(|account| account.scan.set(ScanState::Running));
+    let result = scan();
+    match ACCOUNT.with(|account| account.scan.replace(ScanState::Inactive)) {
+        ScanState::Denied => Err(scan_memory_error(what)),
+        ScanState::Inactive | ScanState::Running => result,
+    }
+}
+
+/// Returns whether the current scan has been denied memory since the last call. The caller must discard what it has
+/// computed in the meantime, and the scan then continues.
+pub(crate) fn take_scan_denial() -> bool {
+    let is_denied = ACCOUNT.with(|account| account.scan.get() == ScanState::Denied);
+    if is_denied {
+        ACCOUNT.with(|account| account.scan.set(ScanState::Running));
+    }
+    is_denied
+}
+
+/// Returns the error for the scan `what` that needs too much memory.
+pub(crate) fn scan_memory_error(what: &str) -> Error {
+    Error::OutOfMemory(format!(
+        "{what} needs more memory than this node has left for it ({} MB in total); give the node at least three times \
+         as much memory as the largest row in the database",
+        scan_bytes_max() >> 20
+    ))
+}
+
+fn scan_bytes_max() -> usize {
+    memory::limit() / 2
+}
+
+/// Memory that a write allocates outside SQLite. It counts toward the limit of the write until the charge is dropped.
+#[derive(Default)]
+pub(crate) struct MemoryCharge(usize);
+
+impl MemoryCharge {
+    /// Adds `bytes` to the charge. Call this before allocating the memory.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::OutOfMemory`] if the write would exceed its limit.
+    pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), Error> {
+        if !try_charge_memory(bytes) {
+            let fallback = Error::OutOfMemory("the write needs more memory than this node has left".to_owned());
+            return Err(disk::take_exhaustion_error_or("allocate memory", fallback));
+        }
+        self.0 += bytes;
+        Ok(())
+    }
+}
+
+impl Drop for MemoryCharge {
+    fn drop(&mut self) {
+        record_free(self.0);
+    }
+}
+
 impl MemoryAccount {
     /// Tries to raise `granted` so that it covers `used` bytes.
     #[cold]
@@ -162,6 +244,14 @@ impl MemoryAccount {
             Some(bytes_max) => {
                 reservation.resize(used as usize);
                 self.granted.set(granted.min(bytes_max));
+            }
+            None if self.scan.get() != ScanState::Inactive => {
+                if Share::Apply.used() - reservation.bytes() + granted as usize > scan_bytes_max() {
+                    self.scan.set(ScanState::Denied);
+                    return false;
+                }
+                reservation.resize(granted as usize);
+                self.granted.set(granted);
             }
             None => {
                 // Do not reserve memory for the page cache, which is already counted in `Share::Caches`. Also exempt

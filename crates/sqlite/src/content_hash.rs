@@ -23,7 +23,7 @@ use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::accounting::MemoryScope;
+use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, to_sql_error};
@@ -42,6 +42,9 @@ mod tests;
 /// Version of the hash format, which is the first input to the hash. Changing the format changes every hash, so a new
 /// format must be rolled out in a way that replicas do not mistake for divergence.
 const HASH_FORMAT_VERSION: u64 = 1;
+
+/// A value that is longer than this is hashed in place instead of being copied to the row buffer.
+const COPIED_VALUE_BYTES_MAX: usize = 1024;
 
 /// Maximum time that [`content_hash`] may keep its read transaction open. This is enough to read a few hundred
 /// gigabytes at disk speed.
@@ -187,12 +190,12 @@ impl ContentSnapshot {
     ///
     /// # Errors
     ///
-    /// [`Error::Interrupted`] if [`SnapshotLimits::cancel`] is triggered, and [`Error::SnapshotExpired`] if the
-    /// snapshot exceeds its maximum age.
+    /// [`Error::Interrupted`] if [`SnapshotLimits::cancel`] is triggered, [`Error::SnapshotExpired`] if the snapshot
+    /// exceeds its maximum age, and [`Error::OutOfMemory`] if a row is too large for this node.
     pub fn hash(self, progress: &mut dyn FnMut(u64)) -> Result<SnapshotHash, Error> {
         Ok(SnapshotHash {
             index: self.position().map_or(0, |position| position.index),
-            hash: self.hash_content(progress)?,
+            hash: accounting::run_scan("hashing the database", || self.hash_content(progress))?,
         })
     }
 
@@ -203,6 +206,10 @@ impl ContentSnapshot {
     ///
     /// The errors of [`Self::hash`], and [`Error::CorruptDatabase`] if corruption makes the content unreadable.
     pub fn verify(&self) -> Result<VerificationResult, Error> {
+        accounting::run_scan("verifying the database", || self.hash_and_check())
+    }
+
+    fn hash_and_check(&self) -> Result<VerificationResult, Error> {
         let content_hash = self.hash_content(&mut |_| ())?;
         let system_tables_hash = self
             .hash_system_tables()
@@ -238,8 +245,6 @@ impl ContentSnapshot {
         // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored
         // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
-        // The check evaluates generated columns and index expressions, which can need any amount of memory.
-        let _memory_scope = MemoryScope::for_read();
         match integrity::check_integrity(connection, CheckDepth::Indexes, 1) {
             Ok(IntegrityReport {
                 corruption,
@@ -426,6 +431,12 @@ impl RowHasher<'_> {
     fn encode_bytes(&mut self, tag: u8, bytes: &[u8]) {
         self.buffer.push(tag);
         self.buffer.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
-        self.buffer.extend_from_slice(bytes);
+        if bytes.len() <= COPIED_VALUE_BYTES_MAX {
+            self.buffer.extend_from_slice(bytes);
+        } else {
+            self.hasher.update(&self.buffer);
+            self.buffer.clear();
+            self.hasher.update(bytes);
+        }
     }
 }

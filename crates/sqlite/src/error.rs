@@ -34,7 +34,7 @@ pub enum Error {
         /// Describes the exhausted resource.
         message: String,
     },
-    /// The entry being applied exceeds this node's memory limit for a write.
+    /// The entry being applied, or a scan of the whole database, exceeds this node's memory limit.
     #[error("{0}")]
     OutOfMemory(String),
     /// The cluster uses extensions that this node does not have. The node pauses applying log entries until it is

@@ -48,6 +48,8 @@ pub(crate) struct IntegrityReport {
     pub(crate) virtual_table_problems: Vec<String>,
     /// The reason why part of the database could not be checked, or `None` if nothing was skipped.
     pub(crate) skip_reason: Option<String>,
+    /// Whether a part was skipped because it needs more memory than [`accounting::run_scan`] allows.
+    pub(crate) is_out_of_memory: bool,
     /// Number of reported problems that are not corruption.
     ignored_count: usize,
 }
@@ -98,7 +100,9 @@ pub(crate) fn check_integrity(
     let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
     let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     for table in tables {
-        report.corruption.extend(check.run_pragma(&table)?.corruption);
+        let checked = check.run_pragma(&table)?;
+        report.corruption.extend(checked.corruption);
+        report.is_out_of_memory |= checked.is_out_of_memory;
     }
     report.corruption.truncate(corruption_max);
     Ok(report)
@@ -124,16 +128,12 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
 }
 
 /// Returns the message of an `error` that the user's schema has caused, and that therefore does not mean that the file
-/// is corrupt. Either a collation, tokenizer, module or function is unavailable, or an expression has failed or has
-/// needed more memory than the caller's [`accounting::MemoryScope`] allows.
+/// is corrupt. Either a collation, tokenizer, module or function is unavailable, or an expression has failed.
 ///
 /// # Errors
 ///
 /// Returns any other `error` unchanged.
 fn attribute_to_schema(error: rusqlite::Error) -> rusqlite::Result<String> {
-    if let Some(message) = accounting::take_memory_error() {
-        return Ok(message);
-    }
     match error.sqlite_error() {
         Some(known) if error::is_caused_by_sql(known.extended_code) => Ok(error::sqlite_message(&error)),
         Some(_) | None => Err(error),
@@ -171,7 +171,11 @@ impl IntegrityCheck<'_> {
     /// fail, returns the problems that were found until then. SQLite checks all pages before it evaluates expressions.
     fn run_pragma(&self, argument: &str) -> rusqlite::Result<IntegrityReport> {
         let mut report = IntegrityReport::default();
-        if let Err(error) = self.collect_problems(argument, &mut report) {
+        let collected = self.collect_problems(argument, &mut report);
+        report.is_out_of_memory |= accounting::take_scan_denial();
+        if report.is_out_of_memory {
+            report.skip_reason = Some("a row or an expression needs too much memory".to_owned());
+        } else if let Err(error) = collected {
             report.skip_reason = Some(attribute_to_schema(error)?);
         }
         Ok(report)
@@ -186,7 +190,8 @@ impl IntegrityCheck<'_> {
             && let Some(row) = rows.next()?
         {
             // An expression that was denied memory may have returned a wrong value, which would not match its index.
-            if accounting::was_denied_memory() {
+            if accounting::take_scan_denial() {
+                report.is_out_of_memory = true;
                 break;
             }
             let problem: String = row.get(0)?;
@@ -199,7 +204,6 @@ impl IntegrityCheck<'_> {
                 report.corruption.push(problem);
             }
         }
-        report.skip_reason = accounting::take_memory_error();
         Ok(())
     }
 

@@ -25,6 +25,7 @@ use std::ops::ControlFlow;
 
 use protocol::rows::CellRef;
 
+use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
@@ -112,9 +113,11 @@ impl Dump {
             snapshot_guard: &self.snapshot_guard,
             sink,
         };
-        self.write_all(&mut writer).map_err(|failure| match failure {
-            DumpError::Statement(error) => self.snapshot_guard.convert_error(error),
-            DumpError::Aborted(error) => error,
+        accounting::run_scan("dumping the database", || {
+            self.write_all(&mut writer).map_err(|failure| match failure {
+                DumpError::Statement(error) => self.snapshot_guard.convert_error(error),
+                DumpError::Aborted(error) => error,
+            })
         })
     }
 

@@ -196,9 +196,18 @@ pub fn validate(
     // Rows that violate a CHECK constraint are not corruption. The database's owner may have stored them deliberately.
     open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
     connection::use_placeholder_collations(&connection);
-    // The check evaluates generated columns and index expressions, which can need any amount of memory.
-    let memory_scope = accounting::MemoryScope::for_read();
-    let checked = integrity::check_integrity(&connection, CheckDepth::Indexes, 1).map_err(|error| {
+    accounting::run_scan(CHECK_SCAN_NAME, || check_content(&connection)).map_err(|error| match error {
+        Error::OutOfMemory(message) => Error::InvalidDatabase(message),
+        error => error,
+    })
+}
+
+/// Names the checks of [`validate`] in the error message if they run out of memory.
+const CHECK_SCAN_NAME: &str = "checking the file";
+
+/// Runs the checks of [`validate`] that read the file's pages.
+fn check_content(connection: &Connection) -> Result<(), Error> {
+    let checked = integrity::check_integrity(connection, CheckDepth::Indexes, 1).map_err(|error| {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseCorrupt) => {
                 Error::InvalidDatabase(format!("{}; {REPAIR_HINT}", error::sqlite_message(&error)))
@@ -206,7 +215,9 @@ pub fn validate(
             _ => classify_error(error),
         }
     })?;
-    drop(memory_scope);
+    if checked.is_out_of_memory {
+        return Err(accounting::scan_memory_error(CHECK_SCAN_NAME));
+    }
     if let Some(problem) = checked.corruption.into_iter().next() {
         return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
     }
@@ -217,30 +228,30 @@ pub fn validate(
              t(t) VALUES('rebuild'), where t is the name of the table"
         );
     }
-    check_schema_rows(&connection)?;
+    check_schema_rows(connection)?;
     if checked.skip_reason.is_some()
-        && let Some(problem) = find_page_allocation_problem(&connection).map_err(classify_error)?
+        && let Some(problem) = find_page_allocation_problem(connection).map_err(classify_error)?
     {
         return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
     }
-    if let Some(table) = query_text(&connection, SELECT_INTERNAL_REFERENCE)? {
+    if let Some(table) = query_text(connection, SELECT_INTERNAL_REFERENCE)? {
         return Err(Error::InvalidDatabase(format!(
             "a foreign key of table {table} refers to sqlite_quorlite"
         )));
     }
-    if let Some(view) = complexity::find_too_deep_view(&connection).map_err(classify_error)? {
+    if let Some(view) = complexity::find_too_deep_view(connection).map_err(classify_error)? {
         return Err(Error::InvalidDatabase(format!(
             "view {view} is nested too deeply; reduce the number of nested views"
         )));
     }
     // Reject a table that contains the maximum rowid. SQLite picks new rowids at random for such a table, which would
     // make replicas diverge (invariant D3).
-    for (table, rowid) in content_hash::list_rowid_tables(&connection).map_err(classify_error)? {
+    for (table, rowid) in content_hash::list_rowid_tables(connection).map_err(classify_error)? {
         let max_rowid_query = format!(
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
             i64::MAX
         );
-        if query_text(&connection, &max_rowid_query)?.is_some() {
+        if query_text(connection, &max_rowid_query)?.is_some() {
             return Err(Error::InvalidDatabase(format!(
                 "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random; change the \
                  rowid of that row or delete the row",

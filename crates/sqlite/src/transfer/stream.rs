@@ -328,7 +328,10 @@ impl DatabaseStream {
         connection
             .progress_handler(STEPS_PER_CANCEL_CHECK, Some(move || token.is_cancelled()))
             .map_err(Error::sqlite("install the progress handler"))?;
-        let vacuum_result = connection.execute("VACUUM INTO ?1", [vacuumed.to_string_lossy()]);
+        let vacuum_result = accounting::run_scan("vacuuming the database", || {
+            let executed = connection.execute("VACUUM INTO ?1", [vacuumed.to_string_lossy()]);
+            executed.map_err(Error::sqlite("vacuum the database"))
+        });
         // Wrap the output in a `TemporaryFile` before any early return. A `TemporaryFile` frees its disk space
         // gradually, which should also apply to the partial output of a canceled VACUUM.
         let rebuilt = File::options()
@@ -339,7 +342,7 @@ impl DatabaseStream {
         if cancel.is_cancelled() {
             return Err(Error::Interrupted);
         }
-        vacuum_result.map_err(Error::sqlite("vacuum the database"))?;
+        vacuum_result?;
         let file = rebuilt.map_err(Error::io("open the vacuumed database"))?;
         let bytes = file
             .metadata()
@@ -576,14 +579,14 @@ impl DatabaseReceiver {
 
 /// Runs `PRAGMA quick_check` on the whole file, and verifies that its applied position is `position`.
 fn verify_database(database: &Path, position: Option<Position>, options: &DatabaseOptions) -> Result<(), Error> {
-    let connection = open::open_reader(database, options)?;
-    connection::use_placeholder_collations(&connection);
-    open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
-    // The check evaluates generated columns, which can need any amount of memory.
-    let memory_scope = accounting::MemoryScope::for_read();
-    let checked = integrity::check_integrity(&connection, CheckDepth::Pages, 1)
-        .map_err(Error::sqlite("check a received database"))?;
-    drop(memory_scope);
+    let (connection, checked) = accounting::run_scan("checking the received database", || {
+        let connection = open::open_reader(database, options)?;
+        connection::use_placeholder_collations(&connection);
+        open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
+        let checked = integrity::check_integrity(&connection, CheckDepth::Pages, 1)
+            .map_err(Error::sqlite("check a received database"))?;
+        Ok((connection, checked))
+    })?;
     if let Some(problem) = checked.corruption.into_iter().next() {
         return Err(Error::Transfer(problem));
     }

@@ -1,8 +1,12 @@
-//! Splits a SQL dump from any program into statements. Memory use is bounded by the longest statement.
+//! Splits a SQL dump from any program into statements. Memory use is bounded by the longest statement, and
+//! counts toward the memory limit of the write that loads the dump.
 
 use std::io::{self, Read};
 
 use sql_syntax::{Pragma, SplitState, Tokens};
+
+use crate::accounting::MemoryCharge;
+use crate::error::Error;
 
 #[cfg(test)]
 mod tests;
@@ -41,6 +45,8 @@ pub(crate) struct DumpParser<'r> {
     source: &'r mut dyn Read,
     statement_bytes_max: usize,
     buffer: Vec<u8>,
+    /// Covers the capacity of `buffer`.
+    buffer_memory: MemoryCharge,
     /// Buffer offset where the current statement starts.
     start: usize,
     /// Buffer offset up to which the current statement has been tokenized.
@@ -66,6 +72,8 @@ pub(crate) enum DumpReadError {
     Nul,
     /// A statement exceeds the maximum length.
     TooLong,
+    /// A statement does not fit in this node's memory limit for a write.
+    OutOfMemory(Error),
 }
 
 impl<'r> DumpParser<'r> {
@@ -76,6 +84,7 @@ impl<'r> DumpParser<'r> {
             source,
             statement_bytes_max,
             buffer: Vec::new(),
+            buffer_memory: MemoryCharge::default(),
             start: 0,
             scanned: 0,
             state: SplitState::Start,
@@ -136,11 +145,16 @@ impl<'r> DumpParser<'r> {
         if self.buffer.len() > self.statement_bytes_max {
             return Err(DumpReadError::TooLong);
         }
-        // An incomplete token is rescanned from its start after each read. Each read therefore at least doubles the
-        // buffered data, which keeps the total scanning time linear in the length of the token.
-        let read_bytes = self.buffer.len().max(READ_BYTES_MIN) as u64;
+        // An incomplete token is rescanned from its start after each read. Each read therefore grows the buffered
+        // data by half, which keeps the total scanning time linear in the length of the token.
+        let read_bytes = (self.buffer.len() / 2).max(READ_BYTES_MIN);
+        let missing_bytes = (self.buffer.len() + read_bytes).saturating_sub(self.buffer.capacity());
+        self.buffer_memory
+            .grow(missing_bytes)
+            .map_err(DumpReadError::OutOfMemory)?;
+        self.buffer.reserve_exact(read_bytes);
         let read = (&mut *self.source)
-            .take(read_bytes)
+            .take(read_bytes as u64)
             .read_to_end(&mut self.buffer)
             .map_err(DumpReadError::Io)?;
         self.at_eof = read == 0;

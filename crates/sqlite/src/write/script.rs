@@ -20,6 +20,7 @@ use protocol::request::{
 use protocol::rows::CellRef;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
+use crate::accounting::MemoryCharge;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
@@ -79,6 +80,8 @@ pub(crate) struct ScriptRun<'a> {
     is_schema_writable: bool,
     /// Names and definitions of the virtual tables that have not been inserted into the schema yet.
     pending_virtual_tables: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Covers every row that has been added to `pending_virtual_tables`.
+    virtual_table_memory: MemoryCharge,
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
     /// The result of the last statement, which becomes the result of the dump.
@@ -106,6 +109,7 @@ impl<'a> ScriptRun<'a> {
             is_in_transaction: false,
             is_schema_writable: false,
             pending_virtual_tables: Vec::new(),
+            virtual_table_memory: MemoryCharge::default(),
             flags: StatementFlags::default(),
             last_result: None,
             allows_application_tables: false,
@@ -161,6 +165,7 @@ impl<'a> ScriptRun<'a> {
                         DumpReadError::Nul => (SQLITE_ERROR, NUL_IN_DUMP_MESSAGE),
                         DumpReadError::TooLong => (SQLITE_TOOBIG, STATEMENT_TOO_LONG_MESSAGE),
                         DumpReadError::Io(source) => return Err(Error::io("read the dump")(source)),
+                        DumpReadError::OutOfMemory(error) => return Err(error),
                     };
                     let message = format!("{message}{}", parser.error_suffix());
                     return Ok(Err(SqlError::with_code(code, message)));
@@ -187,6 +192,8 @@ impl<'a> ScriptRun<'a> {
 
     /// Executes one statement as an ordinary write.
     fn run_statement(&mut self, sql: &str) -> DumpStepResult {
+        let mut copy_memory = MemoryCharge::default();
+        copy_memory.grow(sql.len())?;
         let request = WriteRequest {
             statements: vec![Text::new(sql)],
             kind: RequestKind::Execute.into(),
@@ -243,6 +250,9 @@ impl<'a> ScriptRun<'a> {
             Ok(row) => row,
             Err(error) => return self.classify_failure(error),
         };
+        // The factor covers the copy below, and the spare capacity of `pending_virtual_tables`.
+        self.virtual_table_memory
+            .grow(2 * (size_of_val(&row) + row.0.len() + row.1.len()))?;
         // Prepare the `CREATE VIRTUAL TABLE` text without running it, to verify that the text is a single statement and
         // that the authorizer allows the module.
         let sql = String::from_utf8_lossy(&row.1).into_owned();
