@@ -29,6 +29,7 @@ pub mod supervisor;
 
 pub use crate::error::Error;
 pub use crate::node::Node;
+pub use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 pub use crate::raft::testing::{MessageKind, reencode};
 pub use sqlite::LocalExtension;
 pub use sqlite::disk::{reserve_free_space, try_claim_space};

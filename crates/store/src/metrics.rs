@@ -72,6 +72,8 @@ pub struct StoreMetrics {
     pub nodes_reaped: AtomicU64,
     /// Number of failed attempts to remove (reap) an unreachable member.
     pub reaps_failed: AtomicU64,
+    /// Number of times that this node, as the leader, withheld an entry from a follower with too little memory.
+    pub entries_withheld: AtomicU64,
     started: Instant,
     flushes: Box<[FlushTime]>,
 }
@@ -102,6 +104,7 @@ impl Default for StoreMetrics {
             elections_won: AtomicU64::new(0),
             nodes_reaped: AtomicU64::new(0),
             reaps_failed: AtomicU64::new(0),
+            entries_withheld: AtomicU64::new(0),
             started: Instant::now(),
             flushes: (0..FLUSH_TIME_SLOTS).map(|_| FlushTime::default()).collect(),
         }

@@ -13,6 +13,7 @@
 
 pub(crate) mod codec;
 pub(crate) mod control;
+pub(crate) mod large_entries;
 pub(crate) mod log_check;
 pub(crate) mod log_storage;
 pub(crate) mod membership;
@@ -140,6 +141,11 @@ impl RaftNode {
 
     pub(crate) fn raft(&self) -> &Raft {
         &self.raft
+    }
+
+    /// Returns a client for `peer`, which connects on its first request.
+    pub(crate) fn connect_to(&self, peer: &Peer) -> control::ControlClient {
+        control::ControlClient::new(self.dialer.clone(), peer.clone())
     }
 
     /// Returns a copy of the current metrics. This is too slow for per-request code, which should use

@@ -372,6 +372,12 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
         "Total number of times that this node became the leader.",
         count(&metrics.elections_won),
     );
+
+    page.write_counter(
+        "quorlite_raft_entries_withheld_total",
+        "Total number of times that a log entry was too large for a follower's memory and was not sent to it.",
+        count(&metrics.entries_withheld),
+    );
     let name = "quorlite_reads_total";
     page.begin_family(
         name,

@@ -395,6 +395,7 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         dialer: dialer.clone(),
         runner: environment.runner,
         progress: progress.clone(),
+        databases: databases.clone(),
     };
     let log_check = LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
     let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), progress.metrics.clone());

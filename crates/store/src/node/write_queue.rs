@@ -30,12 +30,15 @@ mod expedite;
 pub(super) mod proposer;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use memory::{Reservation, Share};
 use parking_lot::Mutex;
 use protocol::entry::{Command, CommandAction, LoadFormat};
@@ -46,8 +49,11 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
+use crate::member::Peer;
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
 use crate::node::{Inner, Node};
+use crate::raft::control;
+use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 use crate::raft::proposal::{COMMAND_BYTES_MAX, command_size};
 
 pub use active::ActiveWrite;
@@ -61,6 +67,9 @@ const REQUESTS_MAX: usize = 16 * 1024;
 
 /// Approximate size of a task that waits for the write lock.
 const WAITING_TASK_BYTES: usize = 2048;
+
+/// A node accepts a command from a peer if its memory limit for a write is this many times the size of the command.
+const COMMAND_COPIES: usize = 8;
 
 const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; try again later");
 
@@ -209,7 +218,7 @@ impl WriteQueue {
         let quorum_bytes = usize::try_from(self.quorum_memory_bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let limit = COMMAND_BYTES_MAX
             .min(Share::Writes.reservation_max() / 2)
-            .min(quorum_bytes / 8);
+            .min(quorum_bytes / COMMAND_COPIES);
         if bytes > limit {
             return Err(Error::TooLarge { bytes, limit });
         }
@@ -228,6 +237,43 @@ impl Node {
         // to 3.5% of its memory. One sixteenth of the limit (about 3.1% of the memory) stays below that.
         let smallest = self.inner.write_queue.smallest_memory_bytes.load(Ordering::Relaxed);
         COMMAND_BYTES_MAX.min(usize::try_from(smallest / 16).unwrap_or(usize::MAX))
+    }
+
+    /// Asks `peer` for the size in bytes of the largest command that it has enough memory to receive. There is no need
+    /// to ask for a command of up to [`SMALL_COMMAND_BYTES_MAX`] bytes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the peer does not respond.
+    pub async fn fetch_command_bytes_max(&self, peer: &Peer) -> io::Result<usize> {
+        let write_bytes_max = if peer.id == self.peer().id {
+            usize::try_from(self.inner.config.limits.entry_memory_max).unwrap_or(usize::MAX)
+        } else {
+            control::fetch_write_memory_limit(&mut self.inner.raft_node.connect_to(peer)).await?
+        };
+        Ok(write_bytes_max / COMMAND_COPIES)
+    }
+
+    /// Rejects a command of `bytes` bytes if it could be committed only with a voter that has too little memory for it.
+    /// The command would block all later writes.
+    ///
+    /// The limits from [`WriteQueue::set_voter_memory_limits`] are not enough, because they are unknown for the first
+    /// seconds after an election, and they include voters that are down.
+    async fn check_quorum_can_receive(&self, bytes: usize) -> Result<(), Error> {
+        let members = self.members();
+        let voters = members.iter().filter(|member| member.is_active_voter());
+        let mut limits: FuturesUnordered<_> = voters.map(|voter| self.fetch_command_bytes_max(&voter.peer)).collect();
+        let mut missing_voters = limits.len() / 2 + 1;
+        let mut exceeded_limit = None;
+        while let Some(limit) = limits.next().await {
+            match limit {
+                Ok(limit) if limit < bytes => exceeded_limit = exceeded_limit.max(Some(limit)),
+                Ok(_) if missing_voters == 1 => return Ok(()),
+                Ok(_) => missing_voters -= 1,
+                Err(_) => {}
+            }
+        }
+        exceeded_limit.map_or(Ok(()), |limit| Err(Error::TooLarge { bytes, limit }))
     }
 }
 
@@ -459,6 +505,10 @@ impl Node {
     async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
         let memory = self.inner.write_queue.reserve(bytes)?;
         self.inner.check_can_propose()?;
+        if bytes > SMALL_COMMAND_BYTES_MAX {
+            // Box the future, so that it does not enlarge the future of every write.
+            Box::pin(self.check_quorum_can_receive(bytes)).await?;
+        }
         if conflicts_with_restore(command) {
             self.check_not_restoring()?;
         }

@@ -442,6 +442,14 @@ async fn fetch_health_report(control: &mut ControlClient) -> io::Result<StateHas
     }
 }
 
+/// Returns the peer's current memory limit for one write, in bytes.
+pub(crate) async fn fetch_write_memory_limit(control: &mut ControlClient) -> io::Result<usize> {
+    let limit = fetch_health_report(control).await?.entry_memory_max;
+    Ok(limit
+        .and_then(|bytes| usize::try_from(bytes).ok())
+        .unwrap_or(usize::MAX))
+}
+
 /// Returns whether a process other than this one responds at the address of `peer` with the identity of `peer`.
 pub(crate) async fn is_running_elsewhere(dialer: &PeerDialer, peer: Peer) -> bool {
     let request = ControlRequestKind::StateHashes(StateHashesRequest {});

@@ -30,17 +30,19 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 use tracing::warn;
 
+use crate::database::Databases;
 use crate::environment::{Runner, Transport};
 use crate::error::error_chain;
 use crate::member::{NodeId, Peer};
 use crate::raft::control::ControlClient;
+use crate::raft::large_entries::LargeEntryFilter;
 use crate::raft::log_check::AckedIndexes;
 use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, StreamHeader,
 };
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{LogId, MemberRecord, Membership, TypeConfig, Vote};
+use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, Membership, TypeConfig, Vote};
 use crate::raft::snapshot::{self, SendOptions, Snapshot, SnapshotData};
 
 /// Minimum timeout for a vote, pre-vote or leadership transfer. The peer must fsync its vote before it responds.
@@ -53,16 +55,18 @@ pub(crate) struct NetworkFactory {
     pub dialer: PeerDialer,
     pub runner: Runner,
     pub progress: Arc<NodeProgress>,
+    pub databases: Arc<Databases>,
 }
 
 /// A client for one peer on one channel.
 pub(crate) struct RaftPeerClient {
     dialer: PeerDialer,
-    peer: Peer,
+    pub(super) peer: Peer,
     runner: Runner,
     channel: Channel,
-    control: ControlClient,
-    progress: Arc<NodeProgress>,
+    pub(super) control: ControlClient,
+    pub(super) progress: Arc<NodeProgress>,
+    pub(super) databases: Arc<Databases>,
 }
 
 impl NetworkFactory {
@@ -75,6 +79,7 @@ impl NetworkFactory {
             runner: self.runner,
             channel,
             progress: self.progress.clone(),
+            databases: self.databases.clone(),
         }
     }
 }
@@ -128,6 +133,19 @@ impl RaftPeerClient {
         }
     }
 
+    /// Sends this node's database to the peer, and returns the peer's vote.
+    pub(super) async fn send_snapshot(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
+        if self.progress.health.quarantine.is_active() {
+            return Err(io::Error::other("could not send database: this node is in quarantine"));
+        }
+        let duplex = self.dialer.dial(&self.peer, Channel::Bulk).await?;
+        // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
+        // block log purges.
+        let _transfer = self.progress.begin_transfer();
+        let sent = snapshot::send(duplex, vote, snapshot, SendOptions::from(self.runner)).await;
+        sent.inspect_err(|error| self.report_send_failure(error))
+    }
+
     /// Logs a failed snapshot transfer, which openraft will retry. Requests a cluster-wide verification if this node's
     /// database may be corrupt.
     fn report_send_failure(&self, error: &io::Error) {
@@ -161,8 +179,24 @@ impl RaftPeerClient {
             acknowledged: self.dialer.acknowledged.clone(),
             progress: self.progress.clone(),
         };
-        let first = messages::encode_frame(&self.to_append_message(&first));
-        Ok(Some(AppendPipeline::start(follower, first, input, duplex)))
+        // The pipeline's task outlives this borrow, so it needs its own client.
+        let client = Self {
+            dialer: self.dialer.clone(),
+            peer: self.peer.clone(),
+            control: ControlClient::new(self.dialer.clone(), self.peer.clone()),
+            progress: self.progress.clone(),
+            databases: self.databases.clone(),
+            ..*self
+        };
+        let requests = stream::iter([first]).chain(input);
+        let filtered = stream::unfold(
+            (requests, LargeEntryFilter { client }),
+            |(mut requests, mut filter)| async move {
+                let request = filter.filter(requests.next().await?).await;
+                Some((request, (requests, filter)))
+            },
+        );
+        Ok(Some(AppendPipeline::start(follower, filtered.boxed(), duplex)))
     }
 }
 
@@ -235,20 +269,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let sending = async {
-            if self.progress.health.quarantine.is_active() {
-                return Err(io::Error::other("could not send database: this node is in quarantine"));
-            }
-            let duplex = self.dialer.dial(&self.peer, Channel::Bulk).await?;
-            // Start retaining log entries for the transfer only after connecting, so that a follower that is down
-            // cannot block log purges.
-            let _transfer = self.progress.begin_transfer();
-            let sent = snapshot::send(duplex, vote, snapshot, SendOptions::from(self.runner)).await;
-            sent.inspect_err(|error| self.report_send_failure(error))
-        };
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = sending => {
+            sent = self.send_snapshot(vote, snapshot) => {
                 sent.map(SnapshotResponse::new).map_err(|error| StreamingError::from(to_rpc_error(&error)))
             }
         }
@@ -309,23 +332,29 @@ pub(crate) struct AppendPipeline {
     /// Keeps the stream open until all responses have arrived. Dropping the last sender would close the stream.
     _tx: mpsc::Sender<Bytes>,
     window: Arc<SendWindow>,
-    send_task: AbortOnDrop<()>,
+    send_task: AbortOnDrop<io::Result<()>>,
     is_input_done: bool,
     failed: bool,
 }
 
 impl AppendPipeline {
-    /// Starts a task that sends the frame `first` and then the requests of `input`.
-    pub(crate) fn start<S>(follower: FollowerProgress, first: Bytes, input: S, duplex: Duplex) -> Self
+    /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline.
+    pub(crate) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
     where
-        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+        S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
         let Duplex { tx, rx } = duplex;
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
         });
-        let send_task = AbortOnDrop(tokio::spawn(send_requests(first, input, tx.clone(), window.clone())));
+        let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
+        let send_task = AbortOnDrop(tokio::spawn(send_requests(
+            acknowledged,
+            input,
+            tx.clone(),
+            window.clone(),
+        )));
         Self {
             follower,
             rx,
@@ -371,7 +400,10 @@ impl AppendPipeline {
                     }
                     return Ok(Some(response));
                 }
-                _ = &mut self.send_task.0, if !self.is_input_done => self.is_input_done = true,
+                sent = &mut self.send_task.0, if !self.is_input_done => {
+                    self.is_input_done = true;
+                    sent.map_err(io::Error::other)??;
+                }
                 () = tokio::time::sleep(RESPONSE_TIMEOUT) => if outstanding {
                     let text = format!("no response to append request within {RESPONSE_TIMEOUT:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
@@ -441,37 +473,50 @@ impl SendWindow {
     }
 }
 
-/// Sends each request as a frame, until the input ends or the stream breaks.
+/// Sends each request as a frame, until the input ends or the stream breaks. The first frame includes the index that
+/// the follower has `acknowledged`.
 ///
 /// Under a steady write load, a request that only updates the commit index is delayed until the next entries are ready.
 /// Sending that request separately would cost the leader and the follower as much as another write.
-async fn send_requests<S>(first: Bytes, mut input: S, tx: mpsc::Sender<Bytes>, window: Arc<SendWindow>)
+async fn send_requests<S>(
+    mut acknowledged: u64,
+    mut input: S,
+    tx: mpsc::Sender<Bytes>,
+    window: Arc<SendWindow>,
+) -> io::Result<()>
 where
-    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
 {
+    let mut encode = |request: &AppendRequest| {
+        messages::encode_frame(&AppendMessage {
+            acknowledged: std::mem::take(&mut acknowledged),
+            ..AppendMessage::from(request)
+        })
+    };
     let send = async |frame: Bytes| {
         window.acquire(frame.len()).await;
         tx.send(frame).await.is_ok()
     };
     let mut pacing = AppendPacing::default();
-    let mut is_open = send(first).await;
-    while is_open && let Some(mut request) = input.next().await {
+    let mut is_open = true;
+    while is_open && let Some(mut request) = input.next().await.transpose()? {
         if request.entries.is_empty() && pacing.is_steady() {
             let later = tokio::time::timeout(COMMIT_UPDATE_DELAY, input.next()).await;
             // openraft expects a response to every request, so the empty request is still sent, but in the same network
             // write as the next request.
-            is_open = send(messages::encode_frame(&AppendMessage::from(&request))).await;
+            is_open = send(encode(&request)).await;
             match later {
-                Ok(Some(next)) => request = next,
-                Ok(None) => return,
+                Ok(Some(next)) => request = next?,
+                Ok(None) => break,
                 Err(_) => continue,
             }
         }
         if !request.entries.is_empty() {
             pacing.record_send();
         }
-        is_open = is_open && send(messages::encode_frame(&AppendMessage::from(&request))).await;
+        is_open = is_open && send(encode(&request)).await;
     }
+    Ok(())
 }
 
 /// Tracks whether entries are being sent in quick succession.

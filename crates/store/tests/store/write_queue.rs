@@ -1,5 +1,6 @@
 //! Tests that a write that cannot finish fails on the leader, and never reaches the log.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -240,6 +241,55 @@ async fn follower_out_of_memory_resyncs_and_keeps_the_acknowledged_write() {
     for node in &cluster.nodes {
         assert_eq!(read_table(node).await, ["1", "2"]);
     }
+}
+
+/// Forms a cluster of the nodes a, b and c that is led by node a. Node c has too little memory to receive a
+/// [large insert](make_large_insert).
+async fn form_cluster_with_small_follower() -> (Cluster, Node) {
+    let limit_memory = |config: &mut Config| {
+        if config.name == "c" {
+            config.limits.entry_memory_max = 16 << 20;
+        }
+    };
+    let cluster = Cluster::form_with(&["a", "b", "c"], limit_memory).await;
+    loop {
+        let leader = cluster.leader().await;
+        if leader.peer().name == "a" {
+            execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+            return (cluster, leader);
+        }
+        // The transfer can time out on a busy machine. The loop retries it.
+        leader.transfer_leadership(Some("a"), TIMEOUT).await.ok();
+    }
+}
+
+/// Returns a statement of 5 MB that inserts `id`.
+fn make_large_insert(id: u32) -> String {
+    format!("INSERT INTO t VALUES({id} /* {} */)", "x".repeat(5_000_000))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_receives_the_database_instead_of_an_entry_that_exceeds_its_memory() {
+    let (cluster, leader) = form_cluster_with_small_follower().await;
+    execute_ok(&leader, &[&make_large_insert(1)]).await;
+    execute_ok(&leader, &[&make_large_insert(2)]).await;
+    let last = execute_ok(&leader, &["INSERT INTO t VALUES(3)"]).await;
+    cluster.assert_converged(last.index).await;
+    for node in &cluster.nodes {
+        assert_eq!(read_table(node).await, ["1", "2", "3"]);
+        assert_eq!(node.status().restores > 0, node.peer().name == "c");
+    }
+    assert!(leader.metrics().entries_withheld.load(Ordering::Relaxed) > 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_is_rejected_if_its_quorum_needs_a_voter_with_too_little_memory() {
+    let (mut cluster, leader) = form_cluster_with_small_follower().await;
+    let large_voter = cluster.nodes.iter().find(|node| node.peer().name == "b").cloned();
+    cluster.stop(&large_voter.unwrap()).await;
+    let result = execute(&leader, &[&make_large_insert(1)]).await;
+    assert!(matches!(result, Err(Error::TooLarge { .. })), "{result:?}");
+    execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::{Stream, StreamExt, stream};
 use net::Duplex;
 use openraft::EntryPayload;
 use openraft::error::RPCError;
@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use crate::environment::tests;
 use crate::health::ReplicaHealth;
-use crate::raft::messages::{self, AppendMessage, AppendResponse, AppendResponseKind};
+use crate::raft::messages::{self, AppendResponse, AppendResponseKind};
 use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{RaftEntry, TypeConfig, Vote, log_id};
@@ -73,12 +73,8 @@ where
         acknowledged: Arc::default(),
         progress,
     };
-    AppendPipeline::start(
-        follower,
-        messages::encode_frame(&AppendMessage::from(first)),
-        rest,
-        Duplex { tx, rx },
-    )
+    let requests = stream::iter([first.clone()]).chain(rest);
+    AppendPipeline::start(follower, requests.map(Ok), Duplex { tx, rx })
 }
 
 #[tokio::test]
