@@ -426,6 +426,9 @@ impl Bootstrap {
 /// round lasts one to two seconds.
 pub const ANNOUNCEMENT_LIFETIME_ROUNDS: u64 = 8;
 
+/// Maximum number of announcements that a node keeps. They arrive from peers that have no cluster secret.
+const ANNOUNCEMENTS_MAX: usize = 128;
+
 /// The coordinator's side of the bootstrap protocol.
 ///
 /// This state machine performs no I/O. It consumes events and returns actions for the caller to execute, and it
@@ -593,6 +596,9 @@ impl Coordinator {
         }
         self.announcements
             .retain(|_, announcement| announcement.peer.address != peer.address);
+        if peer.id != self.me.id && self.announcements.len() >= ANNOUNCEMENTS_MAX {
+            return;
+        }
         let round = self.rounds;
         self.announcements
             .insert(peer.name.clone(), Announcement { peer, round });

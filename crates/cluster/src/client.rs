@@ -732,7 +732,8 @@ impl ChunkReassembler {
 enum DispatchResult {
     /// The frame was delivered, or was discarded because it is no longer needed.
     Done,
-    /// A streamed response started for a request that was dropped. The caller must cancel the stream.
+    /// A streamed response started for a request that was dropped, or does not fit in memory. The caller must cancel
+    /// the stream.
     OrphanedStream,
     /// The peer violated flow control.
     WindowExceeded,
@@ -745,7 +746,7 @@ impl PendingRequests {
     }
 
     /// Delivers a frame to the request that is waiting for it.
-    fn dispatch(&self, id: u64, response: PeerResponseKind) -> DispatchResult {
+    fn dispatch(&self, id: u64, mut response: PeerResponseKind) -> DispatchResult {
         self.frames_received.fetch_add(1, Ordering::Relaxed);
         let mut requests = self.lock();
         let Some(pending) = &mut *requests else {
@@ -768,6 +769,16 @@ impl PendingRequests {
                 DispatchResult::Done
             }
             Some(Waiter::Fragments(fragments)) => {
+                // Flow control limits each response, but not the number of responses that clients are slow to read.
+                if let PeerResponseKind::Fragment(fragment) = &mut response {
+                    match Share::Results.reserve(fragment.bytes.len()) {
+                        Ok(memory) => fragment.bytes = memory.attach_to(std::mem::take(&mut fragment.bytes)),
+                        Err(denial) => {
+                            fragments.try_send(PeerResponseKind::Aborted(denial.to_string())).ok();
+                            return DispatchResult::OrphanedStream;
+                        }
+                    }
+                }
                 let is_last = !matches!(response, PeerResponseKind::Fragment(_));
                 let result = match fragments.try_send(response) {
                     Err(mpsc::error::TrySendError::Full(_)) => DispatchResult::WindowExceeded,

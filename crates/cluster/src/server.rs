@@ -48,6 +48,14 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// because the server must keep reading frames to receive window updates.
 const REQUESTS_PER_CONNECTION_MAX: usize = 16 * 1024;
 
+/// Maximum number of concurrent requests on an admission connection, whose peer may be anyone. A node opens a new
+/// connection for each such request.
+const ADMISSION_REQUESTS_MAX: usize = 1;
+
+/// A forwarded request up to this size does not count toward [`Share::Requests`]. It may be a COMMIT or a ROLLBACK,
+/// which frees more memory than it uses.
+const UNCOUNTED_REQUEST_BYTES: usize = 4 * 1024;
+
 /// The error message for a node that does not have permission to join.
 const UNAUTHORIZED_MESSAGE: &str = "unauthorized: this node does not have permission to join; set -join-as to a user that has the join permission \
      and whose password is in this node's -auth file";
@@ -103,6 +111,10 @@ impl PeerServer {
             tx,
             streams: Mutex::default(),
         };
+        let requests_max = match connection.is_unauthenticated {
+            true => ADMISSION_REQUESTS_MAX,
+            false => REQUESTS_PER_CONNECTION_MAX,
+        };
         let mut running = FuturesUnordered::new();
         let mut idle = pin!(tokio::time::sleep(IDLE_TIMEOUT));
         let mut had_request = false;
@@ -121,7 +133,7 @@ impl PeerServer {
                     match request.kind {
                         Some(PeerRequestKind::WindowUpdate(frames)) => connection.extend_window(request.id, frames),
                         Some(PeerRequestKind::Cancel(_)) => connection.cancel(request.id),
-                        _ if running.len() >= REQUESTS_PER_CONNECTION_MAX => {
+                        _ if running.len() >= requests_max => {
                             let busy = Error::new(FailureKind::Busy, "too many concurrent requests from one node to another; retry later");
                             connection.send(request.id, PeerResponseKind::Failed(busy)).await;
                         }
@@ -212,6 +224,18 @@ impl PeerServer {
         if let Some(operation) = &forwarded.operation {
             self.client.counters().count_received(operation);
         }
+        let counted_bytes = forwarded.size().saturating_sub(UNCOUNTED_REQUEST_BYTES);
+        let _memory = match Share::Requests.reserve(counted_bytes) {
+            Ok(memory) => memory,
+            Err(denial) => {
+                let kind = match denial.is_too_large {
+                    true => FailureKind::TooLarge,
+                    false => FailureKind::Busy,
+                };
+                let error = Error::new(kind, denial.to_string());
+                return connection.send(id, PeerResponseKind::Failed(error)).await;
+            }
+        };
         let control = connection.register_stream(id);
         let respond = async {
             if matches!(forwarded.operation, Some(Operation::Execute(_))) {

@@ -34,7 +34,7 @@ pub enum Share {
     Writes,
     /// Writes in the queue of `/db/execute?queue`.
     QueuedWrites,
-    /// SQLite's working memory for the write that is being executed.
+    /// SQLite's working memory for the write that is being executed, and for scans of a whole database.
     Apply,
     /// The statements of open interactive transactions, which are kept until COMMIT.
     Transactions,
@@ -271,6 +271,11 @@ impl Reservation {
             return data.into();
         }
         self.resize(data.len());
+        self.attach_to(data.into())
+    }
+
+    /// Returns `data` as `Bytes` that own this reservation, which is released when they are dropped.
+    pub fn attach_to(self, data: Bytes) -> Bytes {
         Bytes::from_owner(ReservedBytes {
             data,
             _reservation: self,
@@ -297,7 +302,7 @@ impl Drop for Reservation {
 }
 
 struct ReservedBytes {
-    data: Vec<u8>,
+    data: Bytes,
     _reservation: Reservation,
 }
 

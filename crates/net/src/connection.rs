@@ -84,6 +84,9 @@ const WRITE_BATCH_BYTES_MAX: usize = 256 * 1024;
 /// batching.
 const BULK_QUEUED_FRAMES_MAX: usize = 4;
 
+/// Queue capacity, in frames, on the admission channel, which carries one request at a time.
+pub(crate) const ADMISSION_QUEUED_FRAMES_MAX: usize = 1;
+
 /// Time limit for sending the frames that are still queued after the local `Duplex::rx` has been dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -654,7 +657,8 @@ enum ReadStopReason {
 pub(crate) fn create_duplex(channel: Channel) -> (Duplex, FrameQueues) {
     let frames_max = match channel {
         Channel::Bulk => BULK_QUEUED_FRAMES_MAX,
-        Channel::Control | Channel::Append | Channel::Service | Channel::Admission => QUEUED_FRAMES_MAX,
+        Channel::Admission => ADMISSION_QUEUED_FRAMES_MAX,
+        Channel::Control | Channel::Append | Channel::Service => QUEUED_FRAMES_MAX,
     };
     let (incoming, rx) = mpsc::channel(frames_max);
     let (tx, outgoing) = mpsc::channel(frames_max);

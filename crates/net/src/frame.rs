@@ -32,9 +32,13 @@ pub const VERSION_NEWEST: u8 = 2;
 /// The oldest protocol version that any release has used.
 const VERSION_FIRST: u8 = 2;
 
-/// Maximum frame size on the control and admission channels. Votes and heartbeats take a few hundred bytes, and a list
-/// of members takes a few thousand.
+/// Maximum frame size on the control channel. Votes and heartbeats take a few hundred bytes, and a list of members
+/// takes a few thousand.
 pub const CONTROL_FRAME_BYTES_MAX: usize = 1024 * 1024;
+
+/// Maximum frame size on the admission channel. Anyone can send such frames on each of the unauthenticated connections,
+/// and they do not count toward the memory budget.
+pub const ADMISSION_FRAME_BYTES_MAX: usize = 16 * 1024;
 
 const MAGIC: [u8; 4] = *b"QRLT";
 
@@ -263,7 +267,8 @@ impl Hello {
 /// Returns the maximum frame size for `channel`.
 pub fn frame_bytes_max(channel: Channel) -> usize {
     match channel {
-        Channel::Control | Channel::Admission => CONTROL_FRAME_BYTES_MAX,
+        Channel::Admission => ADMISSION_FRAME_BYTES_MAX,
+        Channel::Control => CONTROL_FRAME_BYTES_MAX,
         Channel::Append | Channel::Bulk | Channel::Service => FRAME_BYTES_MAX,
     }
 }

@@ -49,8 +49,8 @@ pub use crate::secret::{ClusterSecret, NodeSecrets};
 #[cfg(test)]
 mod tests;
 
-/// Capacity, in frames, of the send queue and the receive queue of a [`Duplex`]. The bulk channel uses shorter queues.
-/// A full queue blocks the sender.
+/// Capacity, in frames, of the send queue and the receive queue of a [`Duplex`]. The bulk and admission channels use
+/// shorter queues. A full queue blocks the sender.
 pub const QUEUED_FRAMES_MAX: usize = 64;
 
 /// Maximum frame size. A larger frame closes the connection.

@@ -33,8 +33,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tracing::debug;
 
+use crate::connection::ADMISSION_QUEUED_FRAMES_MAX;
 use crate::frame::{ConnectionError, Hello};
-use crate::{Channel, Duplex, QUEUED_FRAMES_MAX};
+use crate::{Channel, Duplex};
 
 #[cfg(test)]
 mod tests;
@@ -385,8 +386,8 @@ impl FrameKeys {
             tx: out,
             rx: mut incoming,
         } = duplex;
-        let (tx, mut outgoing) = mpsc::channel::<Bytes>(QUEUED_FRAMES_MAX);
-        let (decrypted, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let (tx, mut outgoing) = mpsc::channel::<Bytes>(ADMISSION_QUEUED_FRAMES_MAX);
+        let (decrypted, rx) = mpsc::channel(ADMISSION_QUEUED_FRAMES_MAX);
         let Self { seal_key, open_key } = self;
         tokio::spawn(async move {
             let mut sequence = 0;

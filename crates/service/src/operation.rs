@@ -42,6 +42,26 @@ pub struct ForwardedRequest {
     pub credentials: Option<Credentials>,
 }
 
+impl ForwardedRequest {
+    /// Returns the size that counts toward memory limits: the encoded length plus [`Statement::overhead_bytes`].
+    pub fn size(&self) -> usize {
+        let overhead_bytes: usize = match &self.operation {
+            Some(
+                Operation::Execute(SqlRequest { statements, .. })
+                | Operation::Query(SqlRequest { statements, .. })
+                | Operation::Request(SqlRequest { statements, .. })
+                | Operation::Transact(TransactionStatements { statements, .. }),
+            ) => statements.iter().map(Statement::overhead_bytes).sum(),
+            Some(Operation::Commit(commit)) => {
+                let statements = commit.statements.iter().flat_map(|stamped| &stamped.statement);
+                statements.map(Statement::overhead_bytes).sum()
+            }
+            _ => 0,
+        };
+        prost::Message::encoded_len(self) + overhead_bytes
+    }
+}
+
 /// A client operation. Most operations run on the leader.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum Operation {

@@ -362,6 +362,18 @@ impl Backend {
         attempts: u32,
         deadline: Instant,
     ) -> Result<Result<OperationResponse, RouteError>, PeerError> {
+        // The peer receives a request as a whole before it can reject it, and may have less memory than this node.
+        let bytes = forwarded.size();
+        if bytes > store::SMALL_COMMAND_BYTES_MAX {
+            let limit = Box::pin(self.node.fetch_command_bytes_max(peer)).await;
+            let limit = limit.map_err(|cause| PeerError::Unreachable {
+                address: peer.address.clone(),
+                cause,
+            })?;
+            if bytes > limit {
+                return Ok(Err(store::Error::TooLarge { bytes, limit }.into()));
+            }
+        }
         let operation = forwarded.operation.as_ref();
         let execution_time = operation.and_then(|operation| operation.execution_time_max(&self.node));
         let extended = deadline + execution_time.unwrap_or_default().min(EXECUTION_WAIT_MAX);

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use crate::connection::{self, CONNECTIONS_MAX, Dial as _, PeerListener, TcpTransport};
-use crate::frame::{self, CONTROL_FRAME_BYTES_MAX, Hello};
+use crate::frame::{self, ADMISSION_FRAME_BYTES_MAX, CONTROL_FRAME_BYTES_MAX, Hello};
 use crate::{
     Channel, ClusterId, ClusterSecret, Duplex, FRAME_BYTES_MAX, ListenerCounters, NodeSecrets, read_counter, secret,
 };
@@ -180,6 +180,18 @@ async fn frame_over_channel_limit_closes_stream() {
         .unwrap();
     assert!(with_timeout(remote.rx.recv()).await.is_none());
     assert!(with_timeout(local.rx.recv()).await.is_none());
+}
+
+#[tokio::test]
+async fn unauthenticated_peer_can_send_only_small_frames() {
+    let mut listener = TestListener::open().await;
+    let newcomer = TcpTransport::new(TEST_TIMEOUT, Handle::current, NodeSecrets::default());
+    let (local, mut remote) = listener.dial_with_transport(&newcomer, Channel::Admission).await;
+    let frame = |bytes| Bytes::from(vec![0; bytes]);
+    local.tx.send(frame(ADMISSION_FRAME_BYTES_MAX / 2)).await.unwrap();
+    assert!(with_timeout(remote.rx.recv()).await.is_some());
+    local.tx.send(frame(ADMISSION_FRAME_BYTES_MAX + 1)).await.unwrap();
+    assert!(with_timeout(remote.rx.recv()).await.is_none());
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use store::member::{NodeId, Peer};
 
-use crate::bootstrap::{ANNOUNCEMENT_LIFETIME_ROUNDS, BootstrapAction, BootstrapEvent, Coordinator};
+use crate::bootstrap::{ANNOUNCEMENT_LIFETIME_ROUNDS, ANNOUNCEMENTS_MAX, BootstrapAction, BootstrapEvent, Coordinator};
 use crate::secret::SecretRecord;
 use crate::tests::make_peer;
 
@@ -49,6 +49,12 @@ fn coordinator_waits_for_enough_nodes() {
     assert_eq!(start_round(&mut coordinator, 1), []);
     coordinator.step(BootstrapEvent::Announced(numbered_peer(3)));
     assert_eq!(reservation_requests(&start_round(&mut coordinator, 1)), [(1, 1)]);
+}
+
+#[test]
+fn number_of_announcements_is_limited() {
+    let others: Vec<u64> = (2..1000).collect();
+    assert_eq!(make_coordinator(1, 3, &others).announcements.len(), ANNOUNCEMENTS_MAX);
 }
 
 #[test]
