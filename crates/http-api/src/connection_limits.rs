@@ -50,7 +50,7 @@ const RESERVED_SLOTS_DIVISOR: usize = 8;
 
 /// A request head (request line and headers) up to this size is not counted against the memory budget for headers,
 /// [`Share::Headers`].
-const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
+pub(crate) const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
 
 /// Maximum size of one read from a connection. hyper enlarges a connection's buffer whenever a read fills it, up to 1
 /// MiB, and keeps that buffer while the connection is idle. With this limit, the buffer stays at 64 KiB.

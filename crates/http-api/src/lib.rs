@@ -29,6 +29,7 @@ pub mod request;
 pub mod response;
 pub mod route;
 pub mod server;
+mod stream_limits;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};

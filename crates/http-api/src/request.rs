@@ -690,10 +690,14 @@ fn ulid_timestamp_ms(key: &str) -> Option<u64> {
 /// An fsync of this much data takes about as long as an fsync of a small entry, so other writes are barely delayed.
 pub const UPLOAD_CHUNK_BYTES: usize = 128 * 1024;
 
+/// Memory that an upload reserves from [`Share::Requests`], for the read buffer and for the chunk that is being stored.
+const UPLOAD_MEMORY_BYTES: usize = 4 * UPLOAD_CHUNK_BYTES;
+
 /// Reads a request body in fixed-size chunks.
 pub struct ChunkReader {
     body: Option<Box<RequestBody>>,
     buffer: BytesMut,
+    memory: Reservation,
 }
 
 impl ChunkReader {
@@ -702,6 +706,7 @@ impl ChunkReader {
         Self {
             body,
             buffer: BytesMut::new(),
+            memory: Reservation::new(Share::Requests),
         }
     }
 
@@ -709,8 +714,11 @@ impl ChunkReader {
     ///
     /// # Errors
     ///
-    /// Returns an error response if the body is incomplete.
+    /// Returns an error response if the body is incomplete, or if there is not enough memory for another upload.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Box<ApiResponse>> {
+        self.memory
+            .try_resize(UPLOAD_MEMORY_BYTES)
+            .map_err(|denial| Box::new(denial.into()))?;
         while self.buffer.len() < UPLOAD_CHUNK_BYTES {
             let Some(body) = &mut self.body else { break };
             match body.next().await {

@@ -39,6 +39,7 @@ use crate::connection_limits::{
 use crate::request;
 use crate::response::{self, ApiResponse, Payload, TEXT_CONTENT_TYPE};
 use crate::route;
+use crate::stream_limits::{SharedStreams, StreamLimiter, StreamPermit};
 
 #[cfg(test)]
 mod tests;
@@ -125,6 +126,7 @@ impl HttpListener {
         let mut connections = JoinSet::new();
         let mut sampling = pin!(Arc::clone(&state.history).sample_periodically(state.service.clone()));
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
+        let streams = SharedStreams::new(memory::limit());
         let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
         loop {
             let accepted = tokio::select! {
@@ -153,7 +155,10 @@ impl HttpListener {
                     let (state, stop) = (Arc::clone(&state), stop.clone());
                     match self.tls.clone() {
                         None => connections.spawn(serve_http1(state, (socket, slot), Some(client), stop)),
-                        Some(tls) => connections.spawn(serve_tls_connection(tls, state, (socket, slot), client, stop)),
+                        Some(tls) => {
+                            let streams = streams.clone();
+                            connections.spawn(serve_tls_connection(tls, state, (socket, slot), streams, client, stop))
+                        }
                     };
                 }
                 Err(error) => {
@@ -224,6 +229,17 @@ where
 struct ResponseBody {
     payload: Payload,
     _busy: Option<BusyGuard>,
+    stream_permit: Option<StreamPermit>,
+}
+
+impl ResponseBody {
+    fn new(payload: Payload, busy: Option<BusyGuard>) -> Self {
+        Self {
+            payload,
+            _busy: busy,
+            stream_permit: None,
+        }
+    }
 }
 
 impl Body for ResponseBody {
@@ -268,7 +284,7 @@ fn handle_request(
                  connection",
         );
         let response = into_http_response(&state, rejection, allow_origin);
-        return Box::pin(async move { Ok(response.map(|payload| ResponseBody { payload, _busy: None })) });
+        return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
     };
     // The console shows its own login prompt when the user does not have a permission, so omit the `WWW-Authenticate`
     // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
@@ -300,10 +316,7 @@ fn handle_request(
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
-        Ok(response.map(|payload| ResponseBody {
-            payload,
-            _busy: Some(busy),
-        }))
+        Ok(response.map(|payload| ResponseBody::new(payload, Some(busy))))
     })
 }
 
@@ -403,6 +416,7 @@ async fn serve_tls_connection(
     tls: Acceptor,
     state: Arc<ApiState>,
     (socket, slot): (TcpStream, ConnectionSlot),
+    streams: SharedStreams,
     client: SocketAddr,
     mut stop: ShutdownSignal,
 ) {
@@ -423,7 +437,7 @@ async fn serve_tls_connection(
             let certificate_loads = &state.service.counters().requests.tls_cert_fetched;
             certificate_loads.store(tls.load_count(), Ordering::Relaxed);
             if stream.get_ref().1.alpn_protocol() == Some(HTTP2_ALPN) {
-                serve_http2(state, (stream, slot), client, stop).await;
+                serve_http2(state, (stream, slot), streams, client, stop).await;
             } else {
                 serve_http1(state, (stream, slot), Some(client), stop).await;
             }
@@ -437,6 +451,7 @@ async fn serve_tls_connection(
 async fn serve_http2<S>(
     state: Arc<ApiState>,
     (stream, slot): (S, ConnectionSlot),
+    streams: SharedStreams,
     client: SocketAddr,
     stop: ShutdownSignal,
 ) where
@@ -444,7 +459,26 @@ async fn serve_http2<S>(
 {
     let connection_state = slot.state();
     let stream = MonitoredStream::http2(stream, slot);
-    let service = service_fn(move |request| handle_request(&state, request, Some(client), &connection_state));
+    let limiter = StreamLimiter::new(streams);
+    let service = service_fn(
+        move |request| -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
+            let Some(permit) = limiter.admit(&request) else {
+                // The response has no body, because a client could keep a body in memory by not opening its flow control
+                // window.
+                let mut rejection = ApiResponse::empty(StatusCode::SERVICE_UNAVAILABLE);
+                rejection.retry_after_s = 1;
+                let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
+                let response = into_http_response(&state, rejection, allow_origin);
+                return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
+            };
+            let responding = handle_request(&state, request, Some(client), &connection_state);
+            Box::pin(async move {
+                let mut response = responding.await?;
+                response.body_mut().stream_permit = Some(permit);
+                Ok(response)
+            })
+        },
+    );
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_header_list_size(HTTP2_HEAD_BYTES_MAX)

@@ -20,6 +20,7 @@ use auth::Permission;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use memory::{Reservation, Share};
 use net::BoxFuture;
 use protocol::entry;
 use protocol::request::ReadLevel;
@@ -43,6 +44,9 @@ use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
 
 /// Size of the chunks in which a backup is sent. Smaller writes are buffered until they fill a chunk.
 const CHUNK_BYTES: usize = 64 * 1024;
+
+/// Approximate memory that a backup uses for its page cache, its buffered chunks and its compressor.
+const BACKUP_MEMORY_BYTES: usize = 3 * 1024 * 1024;
 
 /// Disk space needed for a vacuumed backup, as a multiple of the database size.
 const VACUUM_SPACE_FACTOR: u64 = 2;
@@ -100,7 +104,9 @@ impl Service {
     /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
     /// identifies the version of the database's content.
     pub async fn stream_local_backup(&self, backup: BackupRequest) -> Result<BackupStream, Error> {
-        Ok(start_local_backup(&self.backend()?.node, &backup).await?)
+        let node = &self.backend()?.node;
+        check_vacuum_space(node, &backup)?;
+        Ok(stream_backup(node.clone(), backup_kind(&backup), backup.compress, None).await?)
     }
 
     /// Starts a gzip-compressed backup of the local database for use as a base backup in the log archive. Returns the
@@ -110,7 +116,7 @@ impl Service {
     ///
     /// Fails if the database cannot be read, or if a load is in progress.
     pub async fn stream_base_backup(&self) -> Result<BackupStream, Error> {
-        Ok(stream_backup(self.backend()?.node.clone(), BackupKind::Archive, true).await?)
+        Ok(stream_backup(self.backend()?.node.clone(), BackupKind::Archive, true, None).await?)
     }
 
     /// Returns the revision of the local database, which identifies the version of its content.
@@ -166,10 +172,18 @@ async fn try_backup_on_follower(
     }
 }
 
-/// Starts a backup of the local database. Resolves when the first bytes are ready.
+/// Starts a backup of the local database for a client. Resolves when the first bytes are ready.
 pub(crate) async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
     check_vacuum_space(node, backup)?;
-    stream_backup(node.clone(), backup_kind(backup), backup.compress).await
+    let memory = reserve_backup_memory()?;
+    stream_backup(node.clone(), backup_kind(backup), backup.compress, Some(memory)).await
+}
+
+/// Reserves memory for a backup that a client has requested. The node's own backups need no reservation, because there
+/// is a fixed number of them, and clients must not be able to prevent them.
+fn reserve_backup_memory() -> Result<Reservation, store::Error> {
+    let reserved = Share::Results.reserve(BACKUP_MEMORY_BYTES);
+    reserved.map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))
 }
 
 /// Rejects a vacuumed backup if there is not enough disk space for its temporary copy of the database. Otherwise the
@@ -198,12 +212,13 @@ fn backup_kind(backup: &BackupRequest) -> BackupKind {
     }
 }
 
-/// Starts a backup of `origin` on a blocking thread, which keeps `origin` alive until the backup finishes. Returns as
-/// soon as the first bytes are ready.
+/// Starts a backup of `origin` on a blocking thread, which keeps `origin` and `memory` alive until the backup finishes.
+/// Returns as soon as the first bytes are ready.
 async fn stream_backup(
     origin: impl BackupOrigin,
     form: BackupKind,
     compress: bool,
+    memory: Option<Reservation>,
 ) -> Result<BackupStream, store::Error> {
     let (tx, chunks) = mpsc::channel(CHUNKS_MAX);
     let (started_tx, started_rx) = oneshot::channel();
@@ -215,6 +230,7 @@ async fn stream_backup(
         BackupKind::File(_) | BackupKind::Compact | BackupKind::Sql(_) => Handle::current(),
     };
     runtime.spawn_blocking(move || {
+        let _memory = memory;
         let backup = match origin.begin(&form, &cancel_token) {
             Ok(backup) => backup,
             // If the send fails, the client has disconnected.
@@ -366,7 +382,10 @@ impl Service {
         authorize(caller, Permission::Backup)?;
         let result = async {
             let state = self.require_log_archive()?.build(at).await?;
-            Ok(stream_backup(state, backup_kind(&backup), backup.compress).await?.body)
+            let memory = Some(reserve_backup_memory()?);
+            Ok(stream_backup(state, backup_kind(&backup), backup.compress, memory)
+                .await?
+                .body)
         };
         let result = result.await;
         self.audit(caller, "take a point-in-time backup", &result);

@@ -30,6 +30,10 @@ use crate::storage::{Destination, run_blocking};
 /// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
 const PREFETCHED_SEGMENTS_MAX: usize = 8;
 
+/// One segment is prefetched for each this many bytes of the node's memory limit. A segment can have several megabytes,
+/// and is kept both encoded and decoded.
+const MEMORY_BYTES_PER_PREFETCHED_SEGMENT: usize = 128 * 1024 * 1024;
+
 /// The default time span of an entry listing, in microseconds. Unless the user gives a start time, the listing starts
 /// this long before the last entry.
 pub const DEFAULT_LIST_WINDOW_US: i64 = 3_600_000_000;
@@ -386,7 +390,7 @@ impl Recovery {
                 Err(error) => (LogSegment::default(), Err(error)),
             }
         });
-        fetched.buffered(PREFETCHED_SEGMENTS_MAX)
+        fetched.buffered((memory::limit() / MEMORY_BYTES_PER_PREFETCHED_SEGMENT).clamp(1, PREFETCHED_SEGMENTS_MAX))
     }
 }
 
@@ -404,6 +408,8 @@ pub struct PastStateBuilder {
     /// Allows only one recovery at a time, because each recovery needs a CPU core and disk space for the whole
     /// database.
     build_lock: Semaphore,
+    /// Allows only one listing at a time, because each listing keeps log segments in memory.
+    list_lock: Semaphore,
 }
 
 impl PastStateBuilder {
@@ -413,6 +419,7 @@ impl PastStateBuilder {
             destination: Arc::clone(&config.destination),
             node,
             build_lock: Semaphore::new(1),
+            list_lock: Semaphore::new(1),
         }
     }
 
@@ -458,6 +465,7 @@ impl PastStateBuilder {
         until: RecoveryTarget,
         filter: ArchiveFilter<'_>,
     ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+        let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
         let recovery = self.open_recovery().await?;
         let since_us = match since_us {
             Some(since_us) => since_us,

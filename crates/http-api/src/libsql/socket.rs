@@ -72,6 +72,9 @@ const QUEUED_BYTES_MAX: u32 = 256 * 1024;
 /// Maximum number of streams per socket. Clients open a stream for each transaction and for each concurrent statement.
 const STREAMS_MAX: usize = 256;
 
+/// Approximate size of an idle stream's task and queue.
+const STREAM_BYTES: usize = 8 * 1024;
+
 /// Maximum number of queued requests per stream. Reading from the socket pauses at this limit.
 const QUEUED_REQUESTS_MAX: usize = 64;
 
@@ -386,10 +389,14 @@ impl Connection {
                 return Some(error_response(id, &HranaError::new("STREAMS_TOO_MANY", message)));
             }
             SocketRequest::OpenStream(target_id) => {
+                let memory = match Share::Requests.reserve(STREAM_BYTES) {
+                    Ok(memory) => memory,
+                    Err(denial) => return Some(error_response(id, &denial.into())),
+                };
                 let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
                 self.streams.insert(target_id, requests);
                 let (state, responses) = (Arc::clone(&self.state), self.responses.clone());
-                tokio::spawn(run_stream(state, (identity, self.client), receiver, responses));
+                tokio::spawn(run_stream(state, (identity, self.client), receiver, responses, memory));
                 "open_stream"
             }
             SocketRequest::StoreSql(target_id, text) => {
@@ -459,6 +466,7 @@ async fn run_stream(
     (identity, client): (CallerIdentity, Option<SocketAddr>),
     mut requests: mpsc::Receiver<QueuedRequest>,
     responses: mpsc::Sender<Message>,
+    _memory: Reservation,
 ) {
     let caller = |identity| Caller {
         client,

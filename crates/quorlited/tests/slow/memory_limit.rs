@@ -263,6 +263,99 @@ async fn follower_does_not_queue_a_write_that_exceeds_the_leaders_memory_limit()
 }
 
 #[tokio::test]
+async fn follower_does_not_forward_a_request_that_exceeds_the_leaders_memory_limit() {
+    let (leader, _leader_dir) = start_with_limit(64, &["-node-id", "small"]).await;
+    let (follower, _follower_dir) = join_with_limit(&leader, 1024).await;
+    let read = json!([["SELECT length(?)", "a".repeat(5 * MB)]]).to_string();
+    let rejected = follower.post("/db/query", &read).await;
+    assert_eq!(rejected.status, 413, "{}", rejected.body);
+    let counters = leader.get("/debug/vars").await.json();
+    assert_eq!(counters["cluster"]["num_query_req"], 0);
+}
+
+/// Starts a read replica with a memory limit of `megabytes` MiB.
+async fn join_with_limit(leader: &TestServer, megabytes: usize) -> (TestServer, tempfile::TempDir) {
+    let (temp_dir, dir) = temp_data_dir();
+    let limit = (megabytes * MB).to_string();
+    let flags = [
+        "-node-id",
+        "replica",
+        "-raft-non-voter=true",
+        "-memory-limit",
+        &limit,
+        "-join",
+        &leader.raft,
+    ];
+    (TestServer::start(&dir, &flags).await, temp_dir)
+}
+
+#[tokio::test]
+async fn small_replica_catches_up_by_snapshot_and_reports_what_it_cannot_read() {
+    let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
+    let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
+    let write = json!([["INSERT INTO t VALUES(zeroblob(4 * length(?)))", "a".repeat(9 * MB)]]).to_string();
+    let response = leader.post_text("/db/execute", &write).await;
+    assert!(!response.contains("error"), "{response}");
+    execute_ok(&leader, "INSERT INTO t VALUES(1)").await;
+    let count = "/db/query?level=none&q=SELECT+count(*)+FROM+t";
+    replica
+        .wait_for(count, |response| response.body.contains("[[2]]"))
+        .await;
+    leader.wait_for_log("needed_memory_mb=73").await;
+
+    let dump = replica.get("/db/backup?fmt=sql&noleader").await.body;
+    assert!(dump.contains("dumping the database needs more memory"), "{dump:.300}");
+}
+
+#[tokio::test]
+async fn dump_with_a_statement_that_exceeds_the_memory_limit_is_discarded() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    // SQLite needs no memory for the comment, so only the loader's own buffers can exceed the limit.
+    let dump = format!(
+        "INSERT INTO t VALUES(1); /* {} */ INSERT INTO t VALUES(2);",
+        "a".repeat(12 * MB)
+    );
+    let response = server.post("/db/load", &dump).await.body;
+    assert!(response.contains("the limit for a write"), "{response}");
+    let count = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.json();
+    assert_eq!(count["results"][0]["values"], json!([[0]]));
+}
+
+#[tokio::test]
+async fn file_with_a_row_that_exceeds_the_memory_limit_is_rejected() {
+    let (large, _large_dir) = start_with_limit(1024, &[]).await;
+    execute_ok(&large, "CREATE INDEX by_prefix ON t(substr(a, 1, 1))").await;
+    execute_ok(&large, &format!("INSERT INTO t VALUES(zeroblob({}))", 36 * MB)).await;
+    let (small, _small_dir) = start_with_limit(64, &[]).await;
+    let (_, response) = small.post_bytes("/boot", large.download("/db/backup").await).await;
+    assert!(response.contains("checking the file needs more memory"), "{response}");
+    execute_ok(&small, "INSERT INTO t VALUES(1)").await;
+}
+
+#[tokio::test]
+async fn stalled_loads_and_backups_are_limited() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    // The database must be larger than the socket buffers, so that a backup stalls.
+    for _ in 0..8 {
+        execute_ok(&server, &format!("INSERT INTO t VALUES(zeroblob({}))", 3 * MB)).await;
+    }
+    let request_backup = || send_raw(&server, "GET /db/backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    let mut backups: Vec<TcpStream> = (0..6).map(|_| request_backup()).collect();
+    let mut statuses: Vec<u16> = backups.iter_mut().map(read_status).collect();
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 200, 200, 200, 503, 503]);
+    drop(backups);
+    wait_for_memory_usage(&server, "results", |used| used == 0).await;
+
+    let load = format_post("/db/load", "SELECT 1;");
+    let loads: Vec<TcpStream> = (0..11).map(|_| send_raw(&server, &load[..load.len() - 1])).collect();
+    wait_for_memory_usage(&server, "requests", |used| used >= 11 * MB / 2).await;
+    assert_eq!(read_status(&mut send_raw(&server, &load)), 503);
+    drop(loads);
+    wait_for_memory_usage(&server, "requests", |used| used == 0).await;
+}
+
+#[tokio::test]
 async fn only_dedicated_threads_have_a_lower_priority() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let execute = |sql| json!({"type": "execute", "stmt": {"sql": sql}});
