@@ -323,10 +323,10 @@ impl CdcSender {
         };
         let request = client.post(url.clone()).header(CONTENT_TYPE, "application/json");
         let exchange = async {
-            let response = request.body(document.clone()).send().await?;
-            let status = response.status();
-            // Read the whole body, so that the connection can be reused.
-            response.bytes().await.map(|_| status)
+            let mut response = request.body(document.clone()).send().await?;
+            // Read and discard the whole body, so that the connection can be reused.
+            while response.chunk().await?.is_some() {}
+            reqwest::Result::Ok(response.status())
         };
         match exchange.await {
             Ok(StatusCode::OK | StatusCode::ACCEPTED) => Ok(()),

@@ -35,6 +35,9 @@ const DEFAULT_ETCD_CONFIG: &str = r#"{"endpoints": ["localhost:2379"]}"#;
 /// The default request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Maximum size of a response body. The record that describes the leader has a few hundred bytes.
+const BODY_BYTES_MAX: usize = 1024 * 1024;
+
 /// Maximum number of characters from a response body to include in an error.
 const ERROR_BODY_CHARS_MAX: usize = 300;
 
@@ -464,8 +467,13 @@ impl Endpoint {
 /// Sends a request and returns the response body, or `None` for status 404.
 async fn send_request(request: RequestBuilder) -> io::Result<Option<Vec<u8>>> {
     let exchange = async {
-        let response = request.send().await?;
-        Ok((response.status(), response.bytes().await?))
+        let (mut response, mut body) = (request.send().await?, Vec::new());
+        while body.len() <= BODY_BYTES_MAX
+            && let Some(chunk) = response.chunk().await?
+        {
+            body.extend_from_slice(&chunk);
+        }
+        Ok((response.status(), body))
     };
     let (status, body) = exchange
         .await
@@ -479,5 +487,8 @@ async fn send_request(request: RequestBuilder) -> io::Result<Option<Vec<u8>>> {
         let reason: String = body.trim().chars().take(ERROR_BODY_CHARS_MAX).collect();
         return Err(io::Error::other(format!("HTTP status {status}: {reason}")));
     }
-    Ok(Some(body.into()))
+    if body.len() > BODY_BYTES_MAX {
+        return Err(io::Error::other(format!("response exceeds {BODY_BYTES_MAX} bytes")));
+    }
+    Ok(Some(body))
 }
