@@ -206,18 +206,20 @@ impl ContentSnapshot {
     ///
     /// The errors of [`Self::hash`], and [`Error::CorruptDatabase`] if corruption makes the content unreadable.
     pub fn verify(&self) -> Result<VerificationResult, Error> {
-        accounting::run_scan("verifying the database", || self.hash_and_check())
-    }
-
-    fn hash_and_check(&self) -> Result<VerificationResult, Error> {
-        let content_hash = self.hash_content(&mut |_| ())?;
-        let system_tables_hash = self
-            .hash_system_tables()
-            .map_err(|error| self.snapshot_guard.convert_error(error))?;
+        let what = "verifying the database";
+        let (content_hash, system_tables_hash) = accounting::run_scan(what, || {
+            let content_hash = self.hash_content(&mut |_| ())?;
+            let system_tables_hash = self.hash_system_tables();
+            Ok((
+                content_hash,
+                system_tables_hash.map_err(|error| self.snapshot_guard.convert_error(error))?,
+            ))
+        })?;
         Ok(VerificationResult {
             content_hash,
             system_tables_hash,
-            integrity: self.check_integrity()?,
+            // A separate scan, because the check skips a table that needs too much memory, and a hash must not.
+            integrity: accounting::run_scan(what, || self.check_integrity())?,
         })
     }
 
