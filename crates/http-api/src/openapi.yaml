@@ -29,6 +29,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -75,6 +76,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -111,6 +113,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
@@ -150,7 +153,7 @@ paths:
       tags: [data]
       summary: Commit a transaction (safe to retry on any node)
       operationId: commit
-      parameters: [{ $ref: "#/components/parameters/transaction_token" }]
+      parameters: [{ $ref: "#/components/parameters/transaction_token" }, { $ref: "#/components/parameters/sqlite_code" }]
       responses:
         "200":
           description: The log index of the commit, or an error.
@@ -304,6 +307,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/raft_index"
@@ -455,6 +459,7 @@ paths:
         `store.load_check` in `/status`.
       operationId: load
       parameters:
+        - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/db_timeout"
         - name: force
           in: query
@@ -1051,6 +1056,7 @@ components:
     dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
+    sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
@@ -1176,7 +1182,7 @@ components:
       properties:
         results: { type: array, items: { type: object } }
         error: { type: string }
-        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error. A failed statement has the same field in its element of `results`." }
+        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error and the request has the `sqlite_code` parameter. A failed statement has the same field in its element of `results`." }
         code: { $ref: "#/components/schemas/ErrorCode" }
         time: { type: number }
         raft_index: { type: integer }

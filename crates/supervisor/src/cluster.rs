@@ -84,7 +84,7 @@ impl ClusterClient {
     ///
     /// After [`ClusterError::Unknown`], the transaction may have been committed.
     pub fn execute(&self, statements: &[JsonStatement]) -> Result<Vec<Value>, ClusterError> {
-        self.send_statements("db/execute?transaction&run", statements)
+        self.send_statements("db/execute?transaction&run&sqlite_code", statements)
     }
 
     /// Runs queries with linearizable consistency in one read transaction, without retrying. Returns the rows of each

@@ -61,6 +61,8 @@ pub struct ResponseStyle {
     /// Encode every value according to its SQLite storage class (e.g. INTEGER or BLOB) and ignore its column's declared
     /// type, so that the client can reproduce the value exactly.
     pub stored_values: bool,
+    /// Include `sqlite_code` with each SQL error. rqlite has no such field, and some of its clients reject it.
+    pub sqlite_code: bool,
 }
 
 /// Determines the JSON shape of the `results` element for a statement that could not be prepared.
@@ -203,9 +205,9 @@ impl ResultsWriter {
         }
     }
 
-    /// Writes the name of SQLite's result code, unless `code` is 0.
+    /// Writes the name of SQLite's result code, if the client requested it and `code` is not 0.
     fn write_sqlite_code(&mut self, code: i32) {
-        if code != 0 {
+        if self.style.sqlite_code && code != 0 {
             self.json.key("sqlite_code").string(code_name(code));
         }
     }

@@ -847,7 +847,10 @@ async fn a_request_can_leave_a_temp_table_behind_only_at_the_end_of_its_session(
     execute_on_one_stream(&server, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]).await;
     let copy = ["CREATE TEMP TABLE copy AS SELECT * FROM t", "DELETE FROM t"];
     let count = "SELECT count(*) FROM t";
-    for path in ["/db/execute?transaction", "/db/execute?transaction=false"] {
+    for path in [
+        "/db/execute?sqlite_code&transaction",
+        "/db/execute?sqlite_code&transaction=false",
+    ] {
         let (session, body) = ([("x-quorlite-session", "new")], json!(copy).to_string());
         let response = server.send(hyper::Method::POST, path, &session, &body).await;
         assert!(response.body.contains("SQLITE_MISUSE"), "{}", response.body);

@@ -257,7 +257,7 @@ fn http_timeout(session: &Session, batch: &StatementBatch<'_>, db_timeout: Durat
 
 /// Returns `path` with the URL parameters that the session's settings and `batch` require.
 fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>, db_timeout: Duration) -> String {
-    let mut path = format!("{path}?{}", session.query_parameters());
+    let mut path = format!("{path}?{}&sqlite_code", session.query_parameters());
     if batch.texts.len() > 1 {
         // Quorlite makes a multi-statement request atomic by default, but rqlite does so only if the `transaction`
         // parameter is set.

@@ -315,7 +315,7 @@ fn send_commit_or_rollback(session: &mut Session, statement: &str) -> Result<ser
     let client = std::rc::Rc::clone(&session.client);
     // Send the statement to `/db/query`, because every user who can begin a transaction, including a read-only user, is
     // authorized to use that endpoint.
-    let request = OutgoingRequest::post("db/query", Upload::sql(statement.to_owned()));
+    let request = OutgoingRequest::post("db/query?sqlite_code", Upload::sql(statement.to_owned()));
     let response = client.send(&request.in_session(&session.transaction.headers))?;
     let headers = response.session_headers();
     let json = match response.status() {

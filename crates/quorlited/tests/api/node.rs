@@ -32,7 +32,7 @@ async fn written_rows_are_returned_with_columns_and_types() {
         concat!(
             r#"{"results":[{"columns":["id","nick","weight","pic"],"types":["integer","text","real","blob"],"#,
             r#""values":[[1,"Momo",4.25,null],[2,"Rex",null,"iVBORw=="]]},"#,
-            r#"{"columns":["id","nick"],"types":["integer","text"]},{"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
+            r#"{"columns":["id","nick"],"types":["integer","text"]},{"error":"no such table: pets"}]}"#
         )
     );
     assert_eq!(
@@ -74,7 +74,7 @@ async fn query_endpoint_rejects_writes() {
     ] {
         assert_eq!(
             server.post_text("/db/query", &format!("[\"{sql}\"]")).await,
-            r#"{"results":[{"error":"attempt to change database via query operation","sqlite_code":"SQLITE_READONLY"}]}"#,
+            r#"{"results":[{"error":"attempt to change database via query operation"}]}"#,
             "{sql}"
         );
     }
@@ -84,7 +84,8 @@ async fn query_endpoint_rejects_writes() {
 async fn write_requests_are_atomic_unless_atomic_is_false() {
     let (_temp_dir, server) = start_with_pet_table().await;
     let body = r#"[["INSERT INTO pet(id,nick) VALUES(1,'a')"],["INSERT INTO pet(id,nick) VALUES(1,'b')"],["INSERT INTO pet(id,nick) VALUES(2,'c')"]]"#;
-    let stopped = r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id","sqlite_code":"SQLITE_CONSTRAINT_PRIMARYKEY"}]}"#;
+    let stopped =
+        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#;
     let count = r#"["SELECT count(*) FROM pet"]"#;
     for target in [
         "/db/execute",
@@ -99,7 +100,7 @@ async fn write_requests_are_atomic_unless_atomic_is_false() {
     }
     assert_eq!(
         server.post_text("/db/execute?atomic=false", body).await,
-        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id","sqlite_code":"SQLITE_CONSTRAINT_PRIMARYKEY"},{"last_insert_id":2,"rows_affected":1}]}"#
+        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"},{"last_insert_id":2,"rows_affected":1}]}"#
     );
     assert!(server.post_text("/db/query", count).await.ends_with("[[2]]}]}"));
 }
@@ -120,7 +121,7 @@ async fn request_endpoint_mixes_reads_and_writes() {
     let body = r#"[["INSERT INTO pet(nick) VALUES(?)","Kiki"],["SELECT nick FROM pet"],["SELECT * FROM nowhere"]]"#;
     assert_eq!(
         server.post_text("/db/request?associative&atomic=false", body).await,
-        r#"{"results":[{"last_insert_id":1,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"last_insert_id":1,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
     );
     assert_eq!(
         server.post_text("/db/request", r#"["SELECT nick FROM pet"]"#).await,

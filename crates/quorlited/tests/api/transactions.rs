@@ -169,7 +169,7 @@ async fn query_endpoint_cannot_write_inside_a_transaction() {
         "WITH x AS (SELECT 1) INSERT INTO t VALUES(5)",
         "SELECT 1; DELETE FROM t",
     ] {
-        let response = post_in_transaction(&node, &token, "/db/query", &format!("[\"{sql}\"]")).await;
+        let response = post_in_transaction(&node, &token, "/db/query?sqlite_code", &format!("[\"{sql}\"]")).await;
         let code = &response.json()["results"][0]["sqlite_code"];
         assert_eq!(code, "SQLITE_READONLY", "{sql}: {}", response.body);
     }

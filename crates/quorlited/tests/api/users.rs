@@ -411,8 +411,7 @@ async fn table_permissions_are_enforced_and_actions_are_audited() {
                 200
             );
             let rejected = post_as_user(node, "reports:r", &target, r#"["SELECT a FROM secret"]"#).await;
-            let expected =
-                r#"{"results":[{"error":"not authorized to read table secret","sqlite_code":"SQLITE_AUTH"}]}"#;
+            let expected = r#"{"results":[{"error":"not authorized to read table secret"}]}"#;
             assert_eq!(rejected.body, expected);
         }
     }

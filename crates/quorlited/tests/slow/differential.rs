@@ -136,7 +136,7 @@ async fn reset(node: &TestServer) -> Oracle {
 async fn assert_same_content(node: &TestServer, oracle: &Oracle, history: &str) {
     for (query, expected) in oracle.content() {
         let response = node
-            .post("/db/query?level=linearizable", &json!([query]).to_string())
+            .post("/db/query?level=linearizable&sqlite_code", &json!([query]).to_string())
             .await;
         let actual = client::parse_native_result(&response.json()["results"][0]);
         assert_eq!(actual.rows, expected, "{query}\n{history}");

@@ -155,10 +155,15 @@ fn serve_connection(stream: &TcpStream, server: &Mutex<FakeCluster>) -> Option<(
         let mut body = vec![0; length.unwrap_or_default()];
         reader.read_exact(&mut body).ok()?;
         let statements = serde_json::from_slice(&body).unwrap_or_default();
-        let response = server
+        let mut response = server
             .lock()
             .unwrap()
             .handle_request(head.starts_with("POST /db/execute"), statements)?;
+        if !head.contains("sqlite_code")
+            && let Some(result) = response.pointer_mut("/results/0").and_then(Value::as_object_mut)
+        {
+            result.remove("sqlite_code");
+        }
         let response = response.to_string();
         let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", response.len());
         (&*stream).write_all((head + &response).as_bytes()).ok()?;

@@ -20,6 +20,7 @@ const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     raft_index: false,
     stored_dates: false,
     stored_values: false,
+    sqlite_code: false,
 };
 
 const ASSOCIATIVE_STYLE: ResponseStyle = ResponseStyle {
@@ -245,15 +246,15 @@ fn encodes_failed_statements() {
     };
     assert_eq!(
         encode_failure(PLAIN_STYLE, ElementShape::Query),
-        r#"{"results":[{"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"error":"no such table: pets"}]}"#
     );
     assert_eq!(
         encode_failure(ASSOCIATIVE_STYLE, ElementShape::Query),
-        r#"{"results":[{"rows":[],"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"rows":[],"error":"no such table: pets"}]}"#
     );
     assert_eq!(
         encode_failure(ASSOCIATIVE_STYLE, ElementShape::Mixed),
-        r#"{"results":[{"error":"no such table: pets","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"error":"no such table: pets"}]}"#
     );
 }
 
@@ -262,11 +263,11 @@ fn failure_before_any_output_is_sent_leaves_only_the_error() {
     for (style, expected) in [
         (
             PLAIN_STYLE,
-            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]]},{"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
+            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]]},{"error":"broke"}]}"#,
         ),
         (
             ASSOCIATIVE_STYLE,
-            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}]},{"rows":[],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
+            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}]},{"rows":[],"error":"broke"}]}"#,
         ),
     ] {
         let mut results = ResultsWriter::new(style, ElementShape::Query);
@@ -343,7 +344,7 @@ fn zero_counters_are_omitted_from_write_results() {
     ];
     assert_eq!(
         encode_reply(PLAIN_STYLE, outcomes, &ResponseTail::default()),
-        r#"{"results":[{},{"last_insert_id":1,"rows_affected":1},{"last_insert_id":1},{"rows_affected":3},{"last_insert_id":-5,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{},{"last_insert_id":1,"rows_affected":1},{"last_insert_id":1},{"rows_affected":3},{"last_insert_id":-5,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#
     );
 }
 
@@ -366,7 +367,7 @@ fn encodes_a_mixed_request_in_associative_form() {
     ];
     assert_eq!(
         encode_reply(ASSOCIATIVE_STYLE, outcomes, &ResponseTail::default()),
-        r#"{"results":[{"last_insert_id":3,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"last_insert_id":3,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
     );
 }
 
@@ -386,7 +387,7 @@ fn failed_result_set_in_write_reply_contains_only_the_error() {
             vec![make_result(OutcomeKind::Rows(rows))],
             &ResponseTail::default()
         ),
-        r#"{"results":[{"rows":[],"error":"integer overflow","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"rows":[],"error":"integer overflow"}]}"#
     );
 }
 
@@ -533,11 +534,11 @@ fn failure_after_rows_are_sent_closes_the_arrays() {
     for (style, expected) in [
         (
             PLAIN_STYLE,
-            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
+            r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"broke"}]}"#,
         ),
         (
             ASSOCIATIVE_STYLE,
-            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}],"error":"broke","sqlite_code":"SQLITE_ERROR"}]}"#,
+            r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}],"error":"broke"}]}"#,
         ),
     ] {
         let mut results = make_eager_sink(style);

@@ -128,7 +128,8 @@ impl Client {
             FrontEnd::Session => self.state.as_deref().map(|state| ("x-quorlite-session", state)),
             _ => self.token.as_deref().map(|token| ("x-quorlite-transaction", token)),
         };
-        let response = node.send(Method::POST, "/db/request", header.as_slice(), &body).await;
+        let target = "/db/request?sqlite_code";
+        let response = node.send(Method::POST, target, header.as_slice(), &body).await;
         assert_eq!(response.status, 200, "{}", response.body);
         if self.front_end == FrontEnd::Session {
             self.state = response.header("x-quorlite-session").map(str::to_owned);

@@ -135,7 +135,7 @@ async fn large_results_are_streamed_and_small_results_are_buffered() {
     let response = server.post("/db/query", &body).await;
     assert_eq!(
         response.body,
-        r#"{"results":[{"columns":["n"],"types":["integer"],"values":[[1],[2]]},{"error":"no such table: nowhere","sqlite_code":"SQLITE_ERROR"}]}"#
+        r#"{"results":[{"columns":["n"],"types":["integer"],"values":[[1],[2]]},{"error":"no such table: nowhere"}]}"#
     );
     assert_eq!(
         response.header("content-length"),

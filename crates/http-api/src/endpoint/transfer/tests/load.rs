@@ -47,10 +47,7 @@ async fn sql_load_returns_the_last_statements_result() {
     let response = server.post("/db/load", "INSERT INTO nowhere VALUES(1)").await;
     assert_eq!(
         status_and_body(&response),
-        (
-            200,
-            "{\"results\":[{\"error\":\"no such table: nowhere\",\"sqlite_code\":\"SQLITE_ERROR\"}]}"
-        )
+        (200, "{\"results\":[{\"error\":\"no such table: nowhere\"}]}")
     );
 }
 
