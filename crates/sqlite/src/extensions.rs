@@ -205,16 +205,19 @@ impl Extensions {
         self.0.revision.load(Ordering::Acquire)
     }
 
-    /// Loads the enabled extensions into a read connection.
+    /// Loads `REGEXP` and the enabled extensions into a read connection. `REGEXP` is registered first, so that a library
+    /// can replace it.
     pub(crate) fn install(&self, connection: &Connection) -> Result<(), Error> {
+        install_regexp(connection)?;
         self.load_libraries(connection)?;
         self.register_built_in(connection, &(Arc::new(connection::fill_random) as FillRandom))
     }
 
-    /// Loads the enabled extensions into a connection that applies log entries, and disables the nondeterministic
+    /// Like [`Self::install`], but for a connection that applies log entries. Also disables the nondeterministic
     /// scalar functions that shared libraries add (invariant D3). `random` supplies the bytes for `uuid()`, which are
     /// derived from the log entry's seed.
     pub(crate) fn install_for_writes(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
+        install_regexp(connection)?;
         disable_nondeterministic_functions(connection, || self.load_libraries(connection))?;
         self.register_built_in(connection, random)
     }
@@ -242,7 +245,6 @@ impl Extensions {
     /// precedence.
     fn register_built_in(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
         self.loaded().iter().try_for_each(|extension| match extension {
-            LocalExtension::BuiltIn(BuiltIn::Regexp) => install_regexp(connection),
             LocalExtension::BuiltIn(BuiltIn::Uuid) => install_uuid(connection, random),
             LocalExtension::BuiltIn(BuiltIn::Vec) => connection::install_sqlite_vec(connection),
             LocalExtension::Library(_) => Ok(()),
@@ -278,26 +280,23 @@ pub fn display_name(extension: &entry::ExtensionId) -> String {
 /// An extension that is compiled in, and loaded only if the cluster enables it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BuiltIn {
-    /// The `REGEXP` operator.
-    Regexp,
     /// `uuid()`, `uuid_str()` and `uuid_blob()`.
     Uuid,
     /// sqlite-vec's `vec0` tables and vector functions.
     Vec,
 }
 
-/// An extension that is always loaded and so does not need to be enabled. [`BuiltIn::parse`] accepts its name and
-/// ignores it.
-const ALWAYS_LOADED_EXTENSION: &str = "percentile";
+/// Extensions that are always loaded and so do not need to be enabled. [`BuiltIn::parse`] accepts their names and
+/// ignores them.
+const ALWAYS_LOADED_EXTENSIONS: [&str; 2] = ["percentile", "regexp"];
 
 impl BuiltIn {
     /// All built-in extensions, sorted by name.
-    pub const ALL: &[Self] = &[Self::Regexp, Self::Uuid, Self::Vec];
+    pub const ALL: &[Self] = &[Self::Uuid, Self::Vec];
 
     /// Returns the name that identifies this extension in command-line flags and in the cluster settings.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Regexp => "regexp",
             Self::Uuid => "uuid",
             Self::Vec => "vec",
         }
@@ -317,13 +316,14 @@ impl BuiltIn {
         let optional = names
             .iter()
             .map(|name| name.trim())
-            .filter(|name| *name != ALWAYS_LOADED_EXTENSION);
+            .filter(|name| !ALWAYS_LOADED_EXTENSIONS.contains(name));
         let parse_name = |name| {
             let all: Vec<_> = Self::ALL.iter().map(|built_in| built_in.name()).collect();
             Self::from_name(name).ok_or_else(|| {
                 format!(
-                    "unknown built-in extension \"{name}\"; choose from {ALWAYS_LOADED_EXTENSION}, {}, or load a library with \
+                    "unknown built-in extension \"{name}\"; choose from {}, {}, or load a library with \
                      -extensions-path",
+                    ALWAYS_LOADED_EXTENSIONS.join(", "),
                     all.join(", ")
                 )
             })

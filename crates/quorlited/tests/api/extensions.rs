@@ -49,7 +49,7 @@ async fn vector_search_works_on_every_node() {
     assert!(rejected.contains("CHECK constraint failed"), "{rejected}");
     for node in &cluster.nodes {
         node.wait_for("/status?key=extensions.names", |response| {
-            response.body == r#"["regexp","uuid","vec"]"#
+            response.body == r#"["uuid","vec"]"#
         })
         .await;
         for level in ["weak", "linearizable"] {
@@ -95,7 +95,7 @@ async fn vector_search_works_on_every_node() {
     let args = [&["-node-id", "n5", "-join", &raft], &QUICK_JOIN_FLAGS[..]].concat();
     let mut other = TestServer::spawn(&dir, &Addresses::free(), &args);
     other
-        .wait_for_log("the cluster uses regexp, uuid, vec, but the joining node was started with no extensions")
+        .wait_for_log("the cluster uses uuid, vec, but the joining node was started with no extensions")
         .await;
     assert_eq!(other.wait_for_exit().await.code(), Some(1));
 }
@@ -117,6 +117,38 @@ async fn single_node_can_restart_with_different_extensions() {
     let found = server.post_text("/db/query", query).await;
     assert!(found.contains("[[2]]"), "{found}");
     server.stop().await;
+}
+
+/// The C source of an extension whose `regexp()` matches everything.
+const REGEXP_EXTENSION_SOURCE: &str = r#"
+#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+static void match_all(sqlite3_context *context, int count, sqlite3_value **values) { sqlite3_result_int(context, 1); }
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api) {
+  SQLITE_EXTENSION_INIT2(api);
+  return sqlite3_create_function(db, "regexp", 2, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, match_all, 0, 0);
+}
+"#;
+
+#[tokio::test]
+async fn regexp_is_built_in_and_a_library_can_replace_it() {
+    let (library_dir, _) = temp_data_dir();
+    let library = compile_extension(library_dir.path(), "everything", REGEXP_EXTENSION_SOURCE);
+    let library = library.to_str().unwrap();
+    let replaced = ["-extensions", "regexp", "-extensions-path", library];
+    for (flags, expected) in [(&[][..], "[[1,0]]"), (&replaced[..], "[[1,1]]")] {
+        let (_temp_dir, dir) = temp_data_dir();
+        let server = TestServer::start(&dir, flags).await;
+        let write = r#"["CREATE TABLE t(a)", "INSERT INTO t VALUES(1) RETURNING 'a' REGEXP '^a', 'b' REGEXP '^a'"]"#;
+        let read = r#"["SELECT 'a' REGEXP '^a', 'b' REGEXP '^a'"]"#;
+        for (target, body) in [("/db/execute", write), ("/db/query", read)] {
+            let response = server.post_text(target, body).await;
+            assert!(response.contains(expected), "{flags:?} {target}: {response}");
+        }
+        let listed = server.get("/status?key=extensions").await.body;
+        assert!(!listed.contains("regexp"), "{listed}");
+        server.stop().await;
+    }
 }
 
 #[test]

@@ -112,7 +112,7 @@ fn only_enabled_extensions_are_loaded() {
     extensions.set_enabled(&wanted);
     assert!(extensions.revision() > revision);
     assert_eq!(extensions.enabled(), wanted);
-    assert_eq!(extensions.available().len(), 3);
+    assert_eq!(extensions.available().len(), 2);
     let connection = Connection::open_in_memory().unwrap();
     extensions.install(&connection).unwrap();
     assert_eq!(query_as_text(&connection, "SELECT length(uuid())"), "36");
@@ -138,7 +138,7 @@ fn only_enabled_extensions_are_loaded() {
 fn built_in_names_are_parsed() {
     let parse = |names: &[&str]| BuiltIn::parse(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>());
     assert_eq!(
-        parse(&["vec", " uuid", "percentile"]),
+        parse(&["vec", " uuid", "percentile", "regexp"]),
         Ok(vec![BuiltIn::Vec, BuiltIn::Uuid])
     );
     assert_eq!(

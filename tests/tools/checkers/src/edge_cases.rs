@@ -56,7 +56,7 @@ const SINGLE_STATEMENTS: &[&str] = &[
      INSERT INTO seen(x) SELECT hex(randomblob(i)) FROM n",
     "DELETE FROM seen WHERE id < (SELECT max(id) FROM seen) - 100",
     "INSERT INTO seen(x) SELECT localtime FROM (SELECT datetime('now', 'localtime') AS localtime)",
-    // The next four statements require the `uuid`, `regexp` and vector search extensions.
+    // The next four statements require the `uuid` and vector search extensions.
     "INSERT INTO seen(x) SELECT uuid() FROM odd WHERE b REGEXP '[1-4]$'",
     "CREATE VIRTUAL TABLE IF NOT EXISTS near USING vec0(at float[2])",
     "INSERT INTO near(at) VALUES(json_array(abs(random()) % 9, abs(random()) % 9))",
