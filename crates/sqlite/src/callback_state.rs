@@ -1,11 +1,12 @@
 //! The state that a write connection's SQL functions and hooks read and update.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicPtr, AtomicU32};
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
+use rusqlite::ffi;
 
 use crate::row_changes::RowChanges;
 
@@ -13,6 +14,8 @@ use crate::row_changes::RowChanges;
 ///
 /// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
 pub(crate) struct CallbackState {
+    /// The connection that calls the hooks. SQLite does not pass it to the update hook.
+    pub(crate) connection: AtomicPtr<ffi::sqlite3>,
     /// Number of WAL frames after the last commit.
     pub(crate) wal_frames: AtomicU32,
     random: Mutex<ChaCha8Rng>,
@@ -20,8 +23,8 @@ pub(crate) struct CallbackState {
     pub(crate) changes: AtomicI64,
     /// The offset to add to the connection's `total_changes()` to obtain the replicated value.
     pub(crate) total_changes_offset: AtomicI64,
-    /// Set once a row has been stored with the largest possible rowid. The write must then fail, because SQLite would
-    /// pick later rowids in that table at random.
+    /// Set once a row has been stored with the largest possible rowid in a table without AUTOINCREMENT. The write must
+    /// then fail, because SQLite would pick later rowids in that table at random.
     pub(crate) max_rowid_used: AtomicBool,
     /// The table being dropped by the current statement.
     pub(crate) dropped_table: DroppedTable,
@@ -32,6 +35,7 @@ pub(crate) struct CallbackState {
 impl CallbackState {
     pub(crate) fn new() -> Self {
         Self {
+            connection: AtomicPtr::default(),
             wal_frames: AtomicU32::new(0),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
             changes: AtomicI64::new(0),

@@ -329,7 +329,7 @@ impl ContentSnapshot {
     }
 }
 
-/// Lists the tables whose rowid can be selected. Each item is the quoted table name and the name that selects the rowid
+/// Lists the tables whose rowid can be selected. Each item is the table name and the name that selects the rowid
 /// in that table, such as `rowid` or `oid`.
 pub(crate) fn list_rowid_tables(connection: &Connection) -> rusqlite::Result<Vec<(String, &'static str)>> {
     let mut tables = connection.prepare(SELECT_TABLES)?;
@@ -343,7 +343,7 @@ pub(crate) fn list_rowid_tables(connection: &Connection) -> rusqlite::Result<Vec
             .query_map([&name], |row| row.get(0))?
             .collect::<Result<_, _>>()?;
         if let RowOrderKey::Rowid(rowid) = RowOrderKey::for_rowid(&columns) {
-            rowid_tables.push((quote_identifier(&name), rowid));
+            rowid_tables.push((name, rowid));
         }
     }
     Ok(rowid_tables)

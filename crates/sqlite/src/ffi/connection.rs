@@ -66,6 +66,40 @@ pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<Check
     }
 }
 
+/// Returns whether `table` in the `main` database of `connection` is declared with AUTOINCREMENT.
+pub(crate) fn is_autoincrement_table(connection: &Connection, table: &str) -> bool {
+    // SAFETY: the handle is alive, and `Connection` is used by one thread at a time.
+    CString::new(table).is_ok_and(|table| unsafe { has_autoincrement(connection.handle(), c"main", &table) })
+}
+
+/// Returns whether `table` in `database` is declared with AUTOINCREMENT. This only looks up the parsed schema, so it can
+/// be called from a hook.
+///
+/// # Safety
+///
+/// `db` must be an open connection that no other thread is using.
+pub(super) unsafe fn has_autoincrement(db: *mut ffi::sqlite3, database: &CStr, table: &CStr) -> bool {
+    // An ordinary column can have one of these names, which then no longer refers to the rowid.
+    [c"rowid", c"_rowid_", c"oid"].iter().any(|rowid| {
+        let mut is_autoincrement = 0;
+        // SAFETY: guaranteed by the caller. The names are NUL-terminated, and SQLite skips null out pointers.
+        let code = unsafe {
+            ffi::sqlite3_table_column_metadata(
+                db,
+                database.as_ptr(),
+                table.as_ptr(),
+                rowid.as_ptr(),
+                ptr::null_mut(),
+                ptr::null_mut(),
+                ptr::null_mut(),
+                ptr::null_mut(),
+                &raw mut is_autoincrement,
+            )
+        };
+        code == ffi::SQLITE_OK && is_autoincrement != 0
+    })
+}
+
 /// Sets the result of `last_insert_rowid()`.
 pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     // SAFETY: the handle is alive.

@@ -10,6 +10,7 @@ use protocol::rows::CellRef;
 use rusqlite::{Connection, ffi};
 
 use crate::callback_state::CallbackState;
+use crate::ffi::connection::has_autoincrement;
 use crate::row_changes::{RowChanges, is_captured_table};
 
 /// Installs the WAL hook and the update hook. They report the following to `context`: the WAL length after each commit,
@@ -22,6 +23,7 @@ pub(crate) fn install_hooks(connection: &Connection, context: &Arc<CallbackState
     // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
     // references to the context.
     unsafe {
+        context.connection.store(connection.handle(), Relaxed);
         ffi::sqlite3_wal_hook(connection.handle(), Some(on_wal_commit), data);
         ffi::sqlite3_update_hook(connection.handle(), Some(on_update), data);
     }
@@ -37,14 +39,19 @@ unsafe extern "C" fn on_wal_commit(data: *mut c_void, _: *mut ffi::sqlite3, _: *
 unsafe extern "C" fn on_update(
     data: *mut c_void,
     operation: c_int,
-    _: *const c_char,
+    database: *const c_char,
     table: *const c_char,
     rowid: i64,
 ) {
     // SAFETY: `data` is the context that `install_hooks` was given.
     let context = unsafe { &*data.cast::<CallbackState>() };
     if rowid == i64::MAX && operation != ffi::SQLITE_DELETE {
-        context.max_rowid_used.store(true, Relaxed);
+        // With AUTOINCREMENT, the next insert fails with `SQLITE_FULL` instead of picking a random rowid. Check the table
+        // now, because a later statement of the same SQL string may give its name to another table.
+        let db = context.connection.load(Relaxed);
+        // SAFETY: `db` is the connection that is calling this hook, and SQLite passes NUL-terminated names.
+        let is_allowed = unsafe { has_autoincrement(db, CStr::from_ptr(database), CStr::from_ptr(table)) };
+        context.max_rowid_used.fetch_or(!is_allowed, Relaxed);
     }
     if context.dropped_table.is_counting() {
         // SAFETY: SQLite passes a NUL-terminated table name.

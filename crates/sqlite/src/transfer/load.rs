@@ -33,6 +33,7 @@ use crate::disk::{self, IncrementalSync};
 use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::generations::PendingGeneration;
+use crate::identifier::quote_identifier;
 use crate::integrity::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
 use crate::open::{self, DatabaseOptions};
 use crate::system_tables::{self, ReplicaState};
@@ -244,14 +245,17 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
             "view {view} is nested too deeply; reduce the number of nested views"
         )));
     }
-    // Reject a table that contains the maximum rowid. SQLite picks new rowids at random for such a table, which would
-    // make replicas diverge (invariant D3).
-    for (table, rowid) in content_hash::list_rowid_tables(connection).map_err(classify_error)? {
+    // Reject a table without AUTOINCREMENT that contains the maximum rowid. SQLite picks new rowids at random for such a
+    // table, which would make replicas diverge (invariant D3).
+    for (name, rowid) in content_hash::list_rowid_tables(connection).map_err(classify_error)? {
+        let table = quote_identifier(&name);
         let max_rowid_query = format!(
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
             i64::MAX
         );
-        if query_text(connection, &max_rowid_query)?.is_some() {
+        if query_text(connection, &max_rowid_query)?.is_some()
+            && !connection::is_autoincrement_table(&connection, &name)
+        {
             return Err(Error::InvalidDatabase(format!(
                 "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random; change the \
                  rowid of that row or delete the row",

@@ -17,6 +17,7 @@ const EDGE_CASE_SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS odd(id INTEGER PRIMARY KEY, a, b UNIQUE, c AS (a || '-' || b) STORED, at DEFAULT (datetime('now')));
 CREATE TABLE IF NOT EXISTS child(id INTEGER PRIMARY KEY, odd INTEGER REFERENCES odd(id) DEFERRABLE INITIALLY DEFERRED);
 CREATE TABLE IF NOT EXISTS seen(id INTEGER PRIMARY KEY AUTOINCREMENT, rowid_before, changes_before, total_before, x);
+CREATE TABLE IF NOT EXISTS exhausted(id INTEGER PRIMARY KEY AUTOINCREMENT, x);
 CREATE VIRTUAL TABLE IF NOT EXISTS docs USING fts5(body);
 CREATE VIRTUAL TABLE IF NOT EXISTS box USING rtree(id, x0, x1);
 CREATE TRIGGER IF NOT EXISTS odd_rejects BEFORE INSERT ON odd WHEN NEW.a = 13 BEGIN
@@ -61,6 +62,9 @@ const SINGLE_STATEMENTS: &[&str] = &[
     "CREATE VIRTUAL TABLE IF NOT EXISTS near USING vec0(at float[2])",
     "INSERT INTO near(at) VALUES(json_array(abs(random()) % 9, abs(random()) % 9))",
     "DELETE FROM near WHERE rowid IN (SELECT rowid FROM near WHERE at MATCH '[1, 2]' AND k = 2)",
+    // After the first of these statements, the second fails with `SQLITE_FULL`, which rolls back SQLite's transaction.
+    "INSERT OR REPLACE INTO exhausted VALUES(9223372036854775807, random())",
+    "INSERT INTO exhausted(x) VALUES(random())",
     "INSERT INTO nowhere VALUES(1)",
     "this is no statement",
 ];

@@ -358,7 +358,10 @@ fn row_with_maximum_rowid_is_rejected() {
             .expect_rejection(&file)
             .starts_with("table \"a b\" has a row at rowid 9223372036854775807")
     );
-    let file = fixture.make_file("CREATE TABLE t(x); INSERT INTO t(rowid) VALUES(9223372036854775806)");
+    let file = fixture.make_file(
+        "CREATE TABLE t(x); INSERT INTO t(rowid) VALUES(9223372036854775806);
+         CREATE TABLE \"a b\"(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO \"a b\" VALUES(9223372036854775807)",
+    );
     fixture.load_and_switch(&file).unwrap();
 }
 

@@ -93,7 +93,7 @@ const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO log SELECT value, key, ? FROM json_each('[1,2,[3]]')",
     "INSERT INTO a(v) VALUES(?); INSERT INTO b(k) VALUES(?); UPDATE b SET n=n+1 WHERE k=?",
     "INSERT INTO f(body) VALUES('unit ?'); INSERT INTO nowhere VALUES(1)",
-    "INSERT INTO a(id, v) VALUES(9223372036854775807, 1)",
+    "INSERT INTO p VALUES(9223372036854775807)",
     "UPDATE b SET v=v || hex(randomblob(?0)) WHERE k>?",
     "INSERT INTO a(v) SELECT instr(x.k, y.v) + length(replace(x.k, '0', '?')) FROM b x, b y LIMIT ?00",
     "INSERT INTO f(body) VALUES('long ' || hex(zeroblob(?00)))",
