@@ -32,7 +32,7 @@ use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
-use crate::libsql::results::{ResultFormat, ResultWriter};
+use crate::libsql::results::{ResultFormat, ResultWriter, ValueEncoding};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
     JSON_CONTENT_TYPE, incomplete_request_response, ok_response, protocol_error_response, read_keyed_body,
@@ -73,6 +73,14 @@ fn version_probe_response(version: &str) -> ApiResponse {
     )
 }
 
+/// Returns the encoding that the `stored_values` parameter selects.
+fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
+    match request.params.has_flag("stored_values") {
+        true => ValueEncoding::Stored,
+        false => ValueEncoding::Standard,
+    }
+}
+
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
 /// later requests.
 async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
@@ -88,6 +96,7 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         Ok(parsed) => parsed,
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
+    stream.values = requested_value_encoding(request);
     let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
     let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
     for (index, request) in requests.into_iter().enumerate() {
@@ -129,12 +138,14 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
         Ok(parsed) => parsed,
         Err(error) => return protocol_error_response(&error),
     };
+    let values = requested_value_encoding(request);
     if stream.is_unchanged_by(&steps) {
         let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
-        return stream_cursor_response(state, caller, stream.into_state(), keyed, steps).await;
+        return stream_cursor_response(state, caller, stream.into_state(), keyed, steps, values).await;
     }
     let mut stream = stream.with_key(keyed);
     let mut results = ResultWriter::new(ResultFormat::Cursor);
+    results.values = values;
     stream.run_batch(steps, &mut results).await;
     if let Err(error) = stream.finish().await {
         return incomplete_request_response(error);
@@ -168,9 +179,11 @@ async fn stream_cursor_response(
     stream: stream::StreamState,
     keyed: Option<Box<KeyedRequest>>,
     steps: Vec<BatchStep>,
+    values: ValueEncoding,
 ) -> ApiResponse {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
+    results.values = values;
     let mut work = Box::pin(async move {
         let mut stream = HranaStream::resume(&state.service, &caller, stream).with_key(keyed);
         results.json = cursor_first_line(&stream);

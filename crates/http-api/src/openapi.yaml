@@ -959,6 +959,7 @@ paths:
       tags: [libsql]
       summary: Run requests on a stream (protocol version 2)
       operationId: pipelineV2
+      parameters: [{ $ref: "#/components/parameters/exact_values" }]
       requestBody: &pipeline
         required: true
         content:
@@ -978,6 +979,7 @@ paths:
       tags: [libsql]
       summary: Run requests on a stream (protocol version 3)
       operationId: pipelineV3
+      parameters: [{ $ref: "#/components/parameters/exact_values" }]
       requestBody: *pipeline
       responses: *pipelined
   /v3/cursor:
@@ -985,6 +987,7 @@ paths:
       tags: [libsql]
       summary: Run a batch and stream its results
       operationId: cursor
+      parameters: [{ $ref: "#/components/parameters/exact_values" }]
       requestBody:
         required: true
         content:
@@ -1056,6 +1059,7 @@ components:
     dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
+    exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }

@@ -240,7 +240,7 @@ pub struct Parameter {
     #[prost(string, tag = "5")]
     pub name: String,
     /// The value; `None` is NULL.
-    #[prost(oneof = "Value", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "Value", tags = "1, 2, 3, 4, 6")]
     pub value: Option<Value>,
 }
 
@@ -271,12 +271,25 @@ pub enum Value {
     /// An IEEE 754 double, preserved bit for bit.
     #[prost(double, tag = "2")]
     Real(f64),
-    /// Text, always valid UTF-8.
+    /// Text that is valid UTF-8.
     #[prost(string, tag = "3")]
     Text(String),
     /// A BLOB.
     #[prost(bytes = "bytes", tag = "4")]
     Blob(Bytes),
+    /// Text that is not valid UTF-8, e.g. the result of `CAST(x'ff' AS TEXT)`.
+    #[prost(bytes = "bytes", tag = "6")]
+    InvalidText(Bytes),
+}
+
+impl Value {
+    /// Copies a value of SQLite's storage class TEXT, which can contain any bytes.
+    pub fn from_text(bytes: &[u8]) -> Self {
+        match str::from_utf8(bytes) {
+            Ok(text) => Self::Text(text.to_owned()),
+            Err(_) => Self::InvalidText(Bytes::copy_from_slice(bytes)),
+        }
+    }
 }
 
 /// An idempotency key. All retries of a write carry the same key, so the write is applied at most once.
@@ -576,7 +589,7 @@ pub struct Row {
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Cell {
     /// The value; `None` is NULL.
-    #[prost(oneof = "Value", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "Value", tags = "1, 2, 3, 4, 6")]
     pub value: Option<Value>,
 }
 

@@ -74,6 +74,7 @@ impl<'a> From<&'a Cell> for CellRef<'a> {
             Some(Value::Integer(value)) => CellRef::Integer(*value),
             Some(Value::Real(value)) => CellRef::Real(*value),
             Some(Value::Text(text)) => CellRef::Text(text.as_bytes()),
+            Some(Value::InvalidText(bytes)) => CellRef::Text(bytes),
             Some(Value::Blob(bytes)) => CellRef::Blob(bytes),
         }
     }

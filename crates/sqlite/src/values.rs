@@ -155,6 +155,7 @@ pub fn parameter_as_cell(parameter: &Parameter) -> CellRef<'_> {
         Some(Value::Integer(value)) => CellRef::Integer(*value),
         Some(Value::Real(value)) => CellRef::Real(*value),
         Some(Value::Text(text)) => CellRef::Text(text.as_bytes()),
+        Some(Value::InvalidText(bytes)) => CellRef::Text(bytes),
         Some(Value::Blob(bytes)) => CellRef::Blob(bytes),
     }
 }
@@ -304,7 +305,7 @@ fn to_owned_cell(cell: &CellRef<'_>) -> Cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),
         CellRef::Real(value) => Some(Value::Real(value)),
-        CellRef::Text(bytes) => Some(Value::Text(String::from_utf8_lossy(bytes).into_owned())),
+        CellRef::Text(bytes) => Some(Value::from_text(bytes)),
         CellRef::Blob(bytes) => Some(Value::Blob(Bytes::copy_from_slice(bytes))),
     };
     Cell { value }

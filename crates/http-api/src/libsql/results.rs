@@ -67,6 +67,15 @@ pub enum ResultFormat {
     Cursor,
 }
 
+/// How the values that Hrana cannot represent are encoded: infinities, and text that is not valid UTF-8.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ValueEncoding {
+    /// As libSQL clients expect: an infinity is `null`, and invalid bytes are replaced with U+FFFD.
+    Standard,
+    /// Without loss: an infinity is `9.0e+999` or `-9.0e+999`, and invalid text has `base64` instead of `value`.
+    Stored,
+}
+
 /// Encodes the results of a sequence of statements.
 ///
 /// The results of reads arrive through the [`RowSink`] implementation. The results of writes are added with
@@ -76,6 +85,8 @@ pub struct ResultWriter {
     /// The encoded results so far.
     pub json: OutputBuffer,
     format: ResultFormat,
+    /// How values are encoded.
+    pub values: ValueEncoding,
     /// The outcome of each statement so far; `None` for a skipped statement.
     pub outcomes: Vec<Option<Result<(), HranaError>>>,
     /// The indexes, in ascending order, of statements that were applied but are reported as errors because their
@@ -190,6 +201,7 @@ impl ResultWriter {
         Self {
             json: OutputBuffer::default(),
             format,
+            values: ValueEncoding::Standard,
             outcomes: Vec::new(),
             results_not_kept: Vec::new(),
             current_start: None,
@@ -380,7 +392,7 @@ impl ResultWriter {
             if index > 0 {
                 self.json.push(b',');
             }
-            write_value(&mut self.json, *cell);
+            write_value(&mut self.json, *cell, self.values);
         }
         self.push(if self.format == ResultFormat::Cursor {
             "]}\n"
@@ -446,7 +458,7 @@ pub fn write_columns(out: &mut OutputBuffer, names: &[String], types: &[String])
     }
 }
 
-fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
+fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>, encoding: ValueEncoding) {
     match cell {
         CellRef::Null => out.extend_from_slice(b"{\"type\":\"null\"}"),
         CellRef::Integer(value) => {
@@ -459,9 +471,17 @@ fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
             if value.is_finite() {
                 // A whole number keeps its `.0`, which clients use to recognize a double.
                 out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
+            } else if encoding == ValueEncoding::Stored {
+                // SQLite has no NaN, so the value is an infinity.
+                out.extend_from_slice(if value < 0.0 { b"-9.0e+999" } else { b"9.0e+999" });
             } else {
                 out.extend_from_slice(b"null");
             }
+            out.push(b'}');
+        }
+        CellRef::Text(text) if encoding == ValueEncoding::Stored && str::from_utf8(text).is_err() => {
+            out.extend_from_slice(b"{\"type\":\"text\",\"base64\":");
+            push_base64(out, &BASE64, text);
             out.push(b'}');
         }
         CellRef::Text(text) => {

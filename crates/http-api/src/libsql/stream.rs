@@ -24,8 +24,8 @@ use tokio::task::coop;
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
 use crate::libsql::results::{
-    GroupOutcome, HranaError, ResultFormat, ResultWriter, add_read_results, add_reply, add_request_error,
-    evaluate_condition, write_batch_result, write_columns,
+    GroupOutcome, HranaError, ResultFormat, ResultWriter, ValueEncoding, add_read_results, add_reply,
+    add_request_error, evaluate_condition, write_batch_result, write_columns,
 };
 use crate::libsql::statement::ClassifiedStatement;
 use crate::libsql::stored_sql::StoredSql;
@@ -34,6 +34,8 @@ use crate::libsql::stored_sql::StoredSql;
 pub struct HranaStream<'r> {
     session: Session<'r>,
     stored_sql: StoredSql,
+    /// How the values in the results of this HTTP request are encoded.
+    pub values: ValueEncoding,
     /// The memory reserved for the copies of stored SQL that the statements of this HTTP request refer to.
     expanded_sql_memory: Reservation,
     /// Set when a request is rejected for lack of memory. All later requests are rejected too: the first one may have
@@ -92,6 +94,7 @@ impl<'r> HranaStream<'r> {
         Self {
             session: Session::resume(service, caller, state.session),
             stored_sql: state.stored_sql,
+            values: ValueEncoding::Standard,
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
             is_closed: false,
@@ -202,6 +205,7 @@ impl<'r> HranaStream<'r> {
             }
             StreamRequest::Batch(steps) => {
                 let mut results = ResultWriter::new(ResultFormat::Pipeline);
+                results.values = self.values;
                 self.run_batch(steps, &mut results).await;
                 out.extend_from_slice(b",\"result\":");
                 write_batch_result(&results, out);
@@ -255,6 +259,7 @@ impl<'r> HranaStream<'r> {
 
     async fn run_statement(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
+        results.values = self.values;
         self.run_group(vec![statement], &mut results).await;
         results.into_json()
     }

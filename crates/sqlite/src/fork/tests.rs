@@ -189,7 +189,7 @@ fn format_value(cell: Option<&Value>) -> String {
         Some(Value::Integer(cell)) => cell.to_string(),
         Some(Value::Real(cell)) => format!("{cell:?}"),
         Some(Value::Text(text)) => format!("'{text}'"),
-        Some(Value::Blob(bytes)) => format!("x{bytes:?}"),
+        Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => format!("x{bytes:?}"),
     }
 }
 

@@ -1020,6 +1020,7 @@ impl EffectHash {
             Some(Value::Integer(number)) => (b"i", &number.to_le_bytes()),
             Some(Value::Real(number)) => (b"d", &number.to_bits().to_le_bytes()),
             Some(Value::Text(text)) => (b"t", text.as_bytes()),
+            Some(Value::InvalidText(text)) => (b"t", text),
             Some(Value::Blob(blob)) => (b"b", blob),
         };
         self.hash.update(kind);

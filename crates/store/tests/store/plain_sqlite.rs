@@ -160,7 +160,7 @@ fn format_result(sql: &str, result: &StatementResult) -> String {
                     Some(Value::Integer(value)) => value.to_string(),
                     Some(Value::Real(value)) => value.to_string(),
                     Some(Value::Text(text)) => text.clone(),
-                    Some(Value::Blob(bytes)) => String::from_utf8_lossy(bytes).into_owned(),
+                    Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => String::from_utf8_lossy(bytes).into_owned(),
                 });
                 cells.collect::<Vec<_>>().join("|")
             };

@@ -18,7 +18,7 @@ pub fn encode_request_body(statements: &[Statement]) -> String {
         Some(SqlValue::Integer(value)) => json!(value),
         Some(SqlValue::Real(value)) => json!(value),
         Some(SqlValue::Text(text)) => json!(text),
-        Some(SqlValue::Blob(bytes)) => json!(bytes.to_vec()),
+        Some(SqlValue::Blob(bytes) | SqlValue::InvalidText(bytes)) => json!(bytes.to_vec()),
     };
     let statement = |statement: &Statement| {
         let values = statement.parameters.iter().map(|it| parameter(&it.value));

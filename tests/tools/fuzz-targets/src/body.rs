@@ -76,7 +76,7 @@ pub fn write_value(json: &mut JsonWriter, value: Option<&Value>) {
         Some(Value::Integer(value)) => json.integer(*value),
         Some(Value::Real(value)) => json.value(|out| writer::push_float(out, *value)),
         Some(Value::Text(text)) => json.string(text),
-        Some(Value::Blob(bytes)) => {
+        Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => {
             json.begin_array();
             bytes.iter().for_each(|byte| json.integer(*byte));
             json.end_array();

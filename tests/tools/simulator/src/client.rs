@@ -528,7 +528,7 @@ fn outcome_from_reply(reply: &WriteReply, effect: Effect, is_certain: bool) -> O
     });
     let value = match returned {
         Some(Value::Integer(value)) => Some(value),
-        Some(Value::Real(_) | Value::Text(_) | Value::Blob(_)) | None => None,
+        Some(Value::Real(_) | Value::Text(_) | Value::InvalidText(_) | Value::Blob(_)) | None => None,
     };
     Outcome::Acknowledged {
         index: reply.index,

@@ -116,7 +116,7 @@ fn to_id_value_map(rows: &[Vec<Value>]) -> BTreeMap<u64, i64> {
 pub fn parse_list_items(value: Option<&Value>) -> Vec<i64> {
     match value {
         Some(Value::Text(text)) => workload::parse_list(text).unwrap_or_else(|| vec![i64::MIN]),
-        Some(Value::Integer(_) | Value::Real(_) | Value::Blob(_)) | None => vec![i64::MIN],
+        Some(Value::Integer(_) | Value::Real(_) | Value::InvalidText(_) | Value::Blob(_)) | None => vec![i64::MIN],
     }
 }
 

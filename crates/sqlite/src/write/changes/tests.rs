@@ -98,7 +98,7 @@ fn format_cell(cell: &Cell) -> String {
         Some(Value::Integer(value)) => value.to_string(),
         Some(Value::Real(value)) => format!("{value:?}"),
         Some(Value::Text(text)) => format!("'{text}'"),
-        Some(Value::Blob(bytes)) => format!("x'{}'", bytes.len()),
+        Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => format!("x'{}'", bytes.len()),
     }
 }
 

@@ -152,7 +152,7 @@ fn format_rows(rows: &ResultSet) -> String {
                     Some(Value::Integer(value)) => value.to_string(),
                     Some(Value::Real(value)) => format!("{value:?}"),
                     Some(Value::Text(text)) => text.clone(),
-                    Some(Value::Blob(bytes)) => format!("x{}", bytes.len()),
+                    Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => format!("x{}", bytes.len()),
                 })
                 .collect();
             cells.join(",")

@@ -277,7 +277,7 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
             Some(Value::Integer(value)) => Sql::Integer(value),
             Some(Value::Real(value)) => Sql::Real(value),
             Some(Value::Text(text)) => Sql::Text(text),
-            Some(Value::Blob(bytes)) => Sql::Blob(bytes.to_vec()),
+            Some(Value::Blob(bytes) | Value::InvalidText(bytes)) => Sql::Blob(bytes.to_vec()),
         };
         cells.iter().map(value).collect()
     };

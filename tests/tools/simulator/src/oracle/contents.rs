@@ -118,6 +118,7 @@ fn format_cell(row: &Row, column: usize) -> String {
         Some(Value::Integer(value)) => value.to_string(),
         Some(Value::Real(value)) => format!("{value:?}"),
         Some(Value::Text(value)) => value.clone(),
+        Some(Value::InvalidText(value)) => format!("{value:?}"),
         Some(Value::Blob(value)) => {
             let digits: String = value.iter().map(|byte| format!("{byte:02X}")).collect();
             format!("x'{digits}'")

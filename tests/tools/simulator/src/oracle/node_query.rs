@@ -48,7 +48,7 @@ impl RowSink for RowCollector {
             CellRef::Null => None,
             CellRef::Integer(value) => Some(Value::Integer(*value)),
             CellRef::Real(value) => Some(Value::Real(*value)),
-            CellRef::Text(text) => Some(Value::Text(String::from_utf8_lossy(text).into_owned())),
+            CellRef::Text(text) => Some(Value::from_text(text)),
             CellRef::Blob(bytes) => Some(Value::Blob(bytes.to_vec().into())),
         };
         let cells = cells.iter().map(|cell| Cell { value: value(cell) });

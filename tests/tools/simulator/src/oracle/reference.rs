@@ -483,7 +483,9 @@ fn bind_parameters(statement: &mut Statement<'_>, values: &[Parameter]) -> Resul
             Some(Value::Integer(value)) => statement.raw_bind_parameter(index, value)?,
             Some(Value::Real(value)) => statement.raw_bind_parameter(index, value)?,
             Some(Value::Text(value)) => statement.raw_bind_parameter(index, value)?,
-            Some(Value::Blob(value)) => statement.raw_bind_parameter(index, value.as_ref())?,
+            Some(Value::Blob(value) | Value::InvalidText(value)) => {
+                statement.raw_bind_parameter(index, value.as_ref())?
+            }
         }
     }
     Ok(())
@@ -514,7 +516,7 @@ fn to_cell(value: ValueRef<'_>) -> Cell {
         ValueRef::Null => None,
         ValueRef::Integer(value) => Some(Value::Integer(value)),
         ValueRef::Real(value) => Some(Value::Real(value)),
-        ValueRef::Text(bytes) => Some(Value::Text(String::from_utf8_lossy(bytes).into_owned())),
+        ValueRef::Text(bytes) => Some(Value::from_text(bytes)),
         ValueRef::Blob(bytes) => Some(Value::Blob(bytes.to_vec().into())),
     };
     Cell { value }

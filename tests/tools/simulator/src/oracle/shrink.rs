@@ -281,7 +281,7 @@ fn sql_literal(value: &Value) -> String {
         Value::Integer(value) => value.to_string(),
         Value::Real(value) => format!("{value:?}"),
         Value::Text(value) => format!("'{}'", value.replace('\'', "''")),
-        Value::Blob(value) => format!(
+        Value::Blob(value) | Value::InvalidText(value) => format!(
             "x'{}'",
             value.iter().map(|byte| format!("{byte:02X}")).collect::<String>()
         ),

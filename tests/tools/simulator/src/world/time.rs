@@ -52,6 +52,6 @@ fn parse_time_ms(reply: &WriteReply) -> Option<i64> {
     };
     match rows.rows.first()?.cells.first()?.value {
         Some(Value::Integer(time)) => Some(time),
-        Some(Value::Real(_) | Value::Text(_) | Value::Blob(_)) | None => None,
+        Some(Value::Real(_) | Value::Text(_) | Value::InvalidText(_) | Value::Blob(_)) | None => None,
     }
 }
