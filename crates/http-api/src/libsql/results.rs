@@ -35,6 +35,11 @@ const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OF
 /// Error messages are truncated to this many characters when memory is low.
 const TRUNCATED_ERROR_CHARS_MAX: usize = 100;
 
+/// The extended code of every error after which the client should run its transaction again. `code` does not show this,
+/// because libSQL clients expect `SQLITE_BUSY` both for a conflict and for overload. SQLite uses this code when a
+/// transaction must start over on a newer snapshot.
+const RESTART_TRANSACTION_CODE: &str = "SQLITE_BUSY_SNAPSHOT";
+
 /// One chunk of a streaming response.
 pub type CursorChunk = Result<Bytes, TruncatedBody>;
 
@@ -45,7 +50,7 @@ pub struct HranaError {
     pub message: String,
     /// The machine-readable error code.
     pub code: &'static str,
-    /// The name of SQLite's extended result code, if a statement failed.
+    /// The name of SQLite's extended result code if a statement failed, or [`RESTART_TRANSACTION_CODE`].
     pub extended_code: Option<&'static str>,
 }
 
@@ -191,7 +196,14 @@ impl From<Error> for HranaError {
             FailureKind::Unknown | FailureKind::Conflict => "TRANSACTION_UNKNOWN",
             _ => "SQLITE_UNKNOWN",
         };
-        Self::new(code, error.to_string())
+        let is_rolled_back = matches!(
+            error.kind(),
+            FailureKind::TransactionConflict | FailureKind::TransactionAborted
+        );
+        Self {
+            extended_code: is_rolled_back.then_some(RESTART_TRANSACTION_CODE),
+            ..Self::new(code, error.to_string())
+        }
     }
 }
 

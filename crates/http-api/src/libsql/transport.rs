@@ -65,7 +65,10 @@ pub(super) fn incomplete_request_response(error: Error) -> ApiResponse {
 /// Returns the response for a request that failed as a whole. The message appears in both `error` and `message`,
 /// because different clients read different fields.
 pub(super) fn error_response(status: StatusCode, error: &HranaError) -> ApiResponse {
-    let body = serde_json::json!({ "error": error.message, "message": error.message, "code": error.code });
+    let mut body = serde_json::json!({ "error": error.message, "message": error.message, "code": error.code });
+    if let Some(code) = error.extended_code {
+        body["extended_code"] = code.into();
+    }
     ApiResponse {
         status,
         ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
