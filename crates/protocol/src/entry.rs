@@ -215,6 +215,10 @@ pub struct TransactionCommit {
     /// transaction. The first of these entries in the log determines the outcome.
     #[prost(message, optional, tag = "10")]
     pub key: Option<IdempotencyKey>,
+    /// How long the COMMIT may wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
+    /// Only the leader uses this field, before it proposes the entry.
+    #[prost(uint32, optional, tag = "11")]
+    pub busy_timeout_ms: Option<u32>,
 }
 
 /// A statement of a [`TransactionCommit`], with a digest of the result that the client received.

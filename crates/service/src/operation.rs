@@ -171,6 +171,9 @@ pub struct SqlRequest {
     /// server's default for a write.
     #[prost(uint64, tag = "5")]
     pub db_timeout_us: u64,
+    /// The limit on the wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
+    #[prost(uint32, optional, tag = "21")]
+    pub busy_timeout_ms: Option<u32>,
     /// Whether column names are qualified with their table names.
     #[prost(bool, tag = "6")]
     pub qualify_columns: bool,

@@ -30,7 +30,7 @@ use protocol::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
     StatementResult, Value, WriteCounters, WriteReply,
 };
-use sql_syntax::{BeginMode, Control, Setting, StatementKind};
+use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 
 use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
 use crate::sql::make_rejected_reply;
@@ -209,16 +209,19 @@ impl<'r> Session<'r> {
                 self.state.set(setting, is_on);
                 Ok(success_response(0, None))
             }
-            (StatementKind::Timeout(milliseconds), _) if self.state.context.is_some() => {
-                self.state.db_timeout_ms = milliseconds.unwrap_or(self.state.db_timeout_ms);
-                let value = i64::try_from(self.state.db_timeout_ms).unwrap_or(i64::MAX);
-                Ok(single_value_response("db_timeout", value))
-            }
+            (StatementKind::Timeout(pragma), _) if self.state.context.is_some() => Ok(self.run_timeout_pragma(pragma)),
             (_, transaction) => {
                 let changes = match self.find_session_changes(&sql.statements) {
                     Ok(changes) => changes,
                     Err(error) => return Ok(local_reply(make_rejected_reply(&sql, error))),
                 };
+                // A request waits for the write lock as a whole, so this PRAGMA must take effect before it runs.
+                for (_, kind) in &changes {
+                    if let StatementKind::Timeout(TimeoutPragma::Busy(milliseconds)) = kind {
+                        self.state.busy_timeout_ms = *milliseconds;
+                    }
+                }
+                sql.busy_timeout_ms = self.state.busy_timeout_ms;
                 let served = match transaction {
                     Some(token) => self.run_in_transaction(token, kind, sql).await?,
                     None => self.run_autocommit(kind, sql, encoder).await?,
@@ -227,6 +230,25 @@ impl<'r> Session<'r> {
                 Ok(served)
             }
         }
+    }
+
+    /// Changes a timeout if `pragma` has a value, and returns the timeout that is then in effect.
+    fn run_timeout_pragma(&mut self, pragma: TimeoutPragma) -> Served<SqlResponse> {
+        let (column, milliseconds) = match pragma {
+            TimeoutPragma::Statement(milliseconds) => {
+                self.state.db_timeout_ms = milliseconds.unwrap_or(self.state.db_timeout_ms);
+                ("db_timeout", u128::from(self.state.db_timeout_ms))
+            }
+            TimeoutPragma::Busy(milliseconds) => {
+                self.state.busy_timeout_ms = milliseconds.or(self.state.busy_timeout_ms);
+                let request_timeout_ms = self.caller.timeout.as_millis();
+                (
+                    "timeout",
+                    self.state.busy_timeout_ms.map_or(request_timeout_ms, u128::from),
+                )
+            }
+        };
+        single_value_response(column, i64::try_from(milliseconds).unwrap_or(i64::MAX))
     }
 
     /// Describes the first statement of `text` without running it. Inside a transaction, the description reflects the
@@ -323,7 +345,9 @@ impl<'r> Session<'r> {
                 }
                 // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
                 StatementKind::Set(Setting::ForeignKeys, _) if is_in_transaction => {}
-                StatementKind::Set(..) | StatementKind::Control(_) => changes.push((position, kind)),
+                StatementKind::Set(..)
+                | StatementKind::Control(_)
+                | StatementKind::Timeout(TimeoutPragma::Busy(Some(_))) => changes.push((position, kind)),
                 _ => {}
             }
             Ok(())
@@ -374,6 +398,7 @@ impl<'r> Session<'r> {
         let begin = BeginTransaction {
             counters: self.state.context.map(|context| context.counters),
             foreign_keys: self.state.get(Setting::ForeignKeys),
+            busy_timeout_ms: self.state.busy_timeout_ms,
             ..BeginTransaction::new(mode)
         };
         if let Some(keyed) = &mut self.keyed {
@@ -447,6 +472,7 @@ impl<'r> Session<'r> {
             kind: kind.into(),
             describe: None,
             db_timeout_us: sql.db_timeout_us,
+            busy_timeout_ms: self.state.busy_timeout_ms,
             number: self.keyed.as_ref().map_or(0, |_| self.state.statement_number),
         };
         let ran = self.service.transact(self.caller, request).await;

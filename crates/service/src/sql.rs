@@ -192,6 +192,7 @@ impl Service {
     ) -> Result<OperationResponse, RouteError> {
         let options = WriteOptions {
             execution_time_max: sql.execution_time_max(&backend.node),
+            busy_timeout_ms: sql.busy_timeout_ms,
             client_id: sql.client_id,
             client: caller.client,
         };

@@ -149,6 +149,9 @@ pub struct BeginTransaction {
     /// as on a new connection.
     #[prost(message, optional, tag = "2")]
     pub counters: Option<SessionCounters>,
+    /// The limit on the wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
+    #[prost(uint32, optional, tag = "21")]
+    pub busy_timeout_ms: Option<u32>,
     /// Whether foreign keys are enforced. Defaults to the cluster setting.
     #[prost(bool, optional, tag = "3")]
     pub foreign_keys: Option<bool>,
@@ -161,6 +164,7 @@ impl BeginTransaction {
         Self {
             mode: mode.into(),
             counters: None,
+            busy_timeout_ms: None,
             foreign_keys: None,
         }
     }
@@ -189,6 +193,9 @@ pub struct TransactionStatements {
     /// A statement to describe. If present, no statements are run.
     #[prost(string, optional, tag = "12")]
     pub describe: Option<String>,
+    /// The limit on the wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
+    #[prost(uint32, optional, tag = "21")]
+    pub busy_timeout_ms: Option<u32>,
     /// The limit on the execution time of these statements, in microseconds; 0 selects the server's default.
     #[prost(uint64, tag = "20")]
     pub db_timeout_us: u64,
@@ -646,7 +653,9 @@ impl Service {
             .into());
         }
         let counters = begin.counters.unwrap_or_default();
-        let mut transaction = node.begin_transaction(begin.mode(), counters, caller.timeout).await?;
+        let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
+        let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
+        let mut transaction = node.begin_transaction(begin.mode(), counters, lock_timeout).await?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
@@ -696,6 +705,7 @@ impl Service {
             .map(|description| reply.description = description),
             None => {
                 transaction.set_execution_timeout(request.execution_timeout());
+                transaction.set_busy_timeout_ms(request.busy_timeout_ms);
                 transaction.set_client(caller.client);
                 let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
                 let results = running.await.map_err(Error::from);

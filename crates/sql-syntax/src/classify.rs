@@ -31,8 +31,8 @@ pub enum StatementKind {
     Set(Setting, bool),
     /// `PRAGMA name` for a [`Setting`].
     Get(Setting),
-    /// `PRAGMA db_timeout=milliseconds`, or `PRAGMA db_timeout` without a value. SQLite does not have this PRAGMA.
-    Timeout(Option<u64>),
+    /// A PRAGMA that reads or sets one of the session's timeouts.
+    Timeout(TimeoutPragma),
     /// SELECT, VALUES, EXPLAIN, or a PRAGMA that only returns information.
     Query,
     /// INSERT or REPLACE.
@@ -43,6 +43,15 @@ pub enum StatementKind {
     CreateTemp,
     /// Any other statement, including text that is not valid SQL.
     Other,
+}
+
+/// A PRAGMA for a timeout, with the new value in milliseconds, or `None` if the statement only reads the timeout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimeoutPragma {
+    /// `PRAGMA db_timeout`, which limits the execution time of a statement. SQLite does not have this PRAGMA.
+    Statement(Option<u64>),
+    /// `PRAGMA busy_timeout`, which limits the wait for the write lock.
+    Busy(Option<u32>),
 }
 
 /// A transaction control statement. Savepoint names are unquoted, and are compared without regard to ASCII case.
@@ -172,7 +181,11 @@ impl<'q> Pragma<'q> {
     pub fn kind(&self) -> StatementKind {
         if self.name == "db_timeout" {
             let milliseconds = self.value.map(str::parse).transpose().ok().filter(|_| self.is_exact);
-            return milliseconds.map_or(StatementKind::Other, StatementKind::Timeout);
+            let timeout = milliseconds.map(TimeoutPragma::Statement);
+            return timeout.map_or(StatementKind::Other, StatementKind::Timeout);
+        }
+        if self.name == "busy_timeout" && self.is_exact {
+            return StatementKind::Timeout(TimeoutPragma::Busy(self.value.map(parse_busy_timeout)));
         }
         // The argument of these PRAGMAs selects what to report, as in `table_info(t)`, and is not a value to store.
         let is_report = ["_info", "_xinfo", "_list", "_check"]
@@ -186,6 +199,15 @@ impl<'q> Pragma<'q> {
             (None, _) => StatementKind::Other,
         }
     }
+}
+
+/// Parses the unquoted argument of `PRAGMA busy_timeout`. As in SQLite, only the leading digits count, and a value that
+/// is not a positive 32-bit integer means 0.
+fn parse_busy_timeout(value: &str) -> u32 {
+    let digits = value.split(|next: char| !next.is_ascii_digit()).next();
+    digits
+        .and_then(|digits| digits.parse().ok())
+        .map_or(0, i32::unsigned_abs)
 }
 
 /// Parses the unquoted argument of a boolean PRAGMA. As in SQLite, `on`, `yes`, `true` and positive integers are true.

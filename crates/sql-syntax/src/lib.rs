@@ -12,7 +12,7 @@ mod classify;
 mod split;
 mod token;
 
-pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, classify, parse_bool};
+pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
 pub use crate::split::{SplitState, is_complete, split_statements};
 pub use crate::token::{
     Token, TokenKind, Tokens, begins_with, contains_word, is_one_of, lex, parameter_names, scan_token, tokenize,

@@ -128,7 +128,8 @@ pub enum Error {
     /// The transaction was aborted for the given reason.
     #[error("transaction aborted: {0}")]
     TransactionAborted(String),
-    /// The transaction timed out waiting for the write lock, and is rolled back.
+    /// The transaction timed out waiting for the write lock, and is rolled back. This includes an ordinary write whose
+    /// busy timeout has expired.
     #[error("database is locked: another transaction holds the write lock; try again")]
     TransactionBusy,
     /// Another process has locked the data directory.

@@ -11,10 +11,9 @@ use crate::libsql::results::HranaError;
 
 /// PRAGMAs that only the server may set. Many libraries set them when they connect, so such a statement does not fail.
 /// It changes nothing and returns the PRAGMA's current value.
-const IGNORED_PRAGMAS: [&str; 18] = [
+const IGNORED_PRAGMAS: [&str; 17] = [
     "analysis_limit",
     "auto_vacuum",
-    "busy_timeout",
     "cache_size",
     "cache_spill",
     "encoding",

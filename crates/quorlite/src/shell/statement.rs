@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
-use sql_syntax::StatementKind;
+use sql_syntax::{StatementKind, TimeoutPragma};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
@@ -207,7 +207,7 @@ pub fn send_and_print(
 pub fn apply_timeout_pragmas<'t>(session: &mut Session, texts: &[&'t str]) -> (Vec<Cow<'t, str>>, Duration) {
     let (mut statements, mut longest) = (Vec::new(), Duration::ZERO);
     for &text in texts {
-        if let StatementKind::Timeout(milliseconds) = sql_syntax::classify(text) {
+        if let StatementKind::Timeout(TimeoutPragma::Statement(milliseconds)) = sql_syntax::classify(text) {
             let timeout = milliseconds.map_or(session.settings.timeout, Duration::from_millis);
             session.settings.timeout = timeout.min(STATEMENT_TIMEOUT_MAX);
             let query = format!("SELECT {} AS db_timeout", session.settings.timeout.as_millis());

@@ -49,6 +49,9 @@ pub struct SessionState {
     /// The value of `PRAGMA db_timeout` in milliseconds; 0 selects the server's default.
     #[prost(uint64, tag = "7")]
     pub(super) db_timeout_ms: u64,
+    /// The value of `PRAGMA busy_timeout` in milliseconds, if the session has set it.
+    #[prost(uint32, optional, tag = "21")]
+    pub(super) busy_timeout_ms: Option<u32>,
     /// Whether the open transaction has a TEMP table.
     #[prost(bool, tag = "20")]
     pub(super) has_temp_table: bool,

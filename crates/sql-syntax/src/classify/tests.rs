@@ -5,6 +5,7 @@ use rusqlite::Connection;
 
 use super::Control::{Begin, Commit, Release, Rollback, RollbackTo, Savepoint};
 use super::StatementKind::{Control, CreateTemp, Get, Insert, Other, Query, Set, Timeout, UpdateOrDelete};
+use super::TimeoutPragma::{Busy, Statement};
 use super::{BeginMode, Pragma, RESERVED_KEYWORDS, Setting, classify};
 
 #[test]
@@ -31,8 +32,13 @@ fn statements_are_classified_by_their_main_verb() {
         ("PRAGMA foreign_keys=ON OFF", Other),
         ("PRAGMA foreign_keys=", Other),
         ("PRAGMA other.foreign_keys=ON", Other),
-        ("PRAGMA db_timeout = 5000;", Timeout(Some(5000))),
-        ("PRAGMA db_timeout", Timeout(None)),
+        ("PRAGMA db_timeout = 5000;", Timeout(Statement(Some(5000)))),
+        ("PRAGMA db_timeout", Timeout(Statement(None))),
+        ("PRAGMA busy_timeout", Timeout(Busy(None))),
+        ("PRAGMA main.BUSY_TIMEOUT('300');", Timeout(Busy(Some(300)))),
+        ("PRAGMA busy_timeout = 5000.0", Timeout(Busy(Some(5000)))),
+        ("PRAGMA busy_timeout = -1", Timeout(Busy(Some(0)))),
+        ("PRAGMA busy_timeout = 1; DELETE FROM t", Other),
         ("PRAGMA db_timeout = -1", Other),
         ("PRAGMA db_timeout = 1; DELETE FROM t", Other),
         ("PRAGMA journal_mode", Query),

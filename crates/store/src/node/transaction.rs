@@ -40,7 +40,7 @@ use tokio::time::Instant;
 use crate::apply::transaction::ABORTED_CODE;
 use crate::database::run_low_priority;
 use crate::error::{Error, WriteOutcome};
-use crate::node::write_lock::{RunningRequest, WriteLockGuard};
+use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
 use crate::raft::membership;
@@ -99,6 +99,8 @@ pub struct InteractiveTransaction {
     foreign_keys: Option<bool>,
     /// The client's limit on the execution time of each request. `None` selects the default.
     execution_timeout: Option<Duration>,
+    /// The client's limit on each wait for the write lock.
+    busy_timeout_ms: Option<u32>,
     client: Option<SocketAddr>,
     lock_guard: Option<WriteLockGuard>,
     phase: Phase,
@@ -162,6 +164,7 @@ impl Node {
                 counters,
                 foreign_keys: None,
                 execution_timeout: None,
+                busy_timeout_ms: None,
                 client: None,
                 lock_guard: None,
                 phase: Phase::NotStarted,
@@ -249,6 +252,7 @@ impl Node {
         self.set_key_limits(entry.key.as_mut());
         let options = WriteOptions {
             execution_time_max: replay_time_max(&entry),
+            busy_timeout_ms: entry.busy_timeout_ms,
             ..WriteOptions::default()
         };
         let command = Command::new(Some(CommandAction::Transaction(entry)));
@@ -292,6 +296,12 @@ impl InteractiveTransaction {
     /// write lock while other writers wait, so that a long migration can commit.
     pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
         self.execution_timeout = timeout;
+    }
+
+    /// Sets the limit on each later wait for the write lock, by a statement or by the COMMIT. With `None`, only the
+    /// timeout of the request applies.
+    pub fn set_busy_timeout_ms(&mut self, timeout_ms: Option<u32>) {
+        self.busy_timeout_ms = timeout_ms;
     }
 
     /// Sets the client address that [`Node::active_writes`] reports for later calls to [`Self::run`].
@@ -440,6 +450,7 @@ impl InteractiveTransaction {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
         if inner.config.transactions.uses_write_lock && self.node.is_active_leader() {
+            let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
             self.lock_guard = inner.write_lock.acquire(deadline).await;
             if self.lock_guard.is_none() {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
@@ -593,6 +604,7 @@ impl InteractiveTransaction {
                 Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };
             entry.key = Some(key);
+            entry.busy_timeout_ms = self.busy_timeout_ms;
             let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
             let (reply, command) = self.node.submit_commit(entry, lock_guard.as_ref(), timeout).await;

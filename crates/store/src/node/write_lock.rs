@@ -45,6 +45,13 @@ const UNUSED_LOCK_TIMEOUT: Duration = Duration::from_millis(250);
 pub(crate) const LOCK_TIMEOUT_ERROR: Error =
     Error::Overloaded("database is locked: a transaction holds the write lock; try again");
 
+/// Returns when a wait for the write lock that starts now ends because of the client's `PRAGMA busy_timeout`, or `None`
+/// if the request's `deadline` comes first.
+pub(crate) fn busy_deadline(busy_timeout_ms: Option<u32>, deadline: Instant) -> Option<Instant> {
+    let expires_at = Instant::now() + Duration::from_millis(busy_timeout_ms?.into());
+    (expires_at < deadline).then_some(expires_at)
+}
+
 /// The write lock for this node's transactions, and the gate for its ordinary writes.
 pub(crate) struct WriteLock {
     limits: TransactionLimits,
@@ -139,6 +146,8 @@ impl WriteLock {
         // Keep one future across iterations, so that the waiter keeps its position in the FIFO queue.
         let mut released = pin!(released);
         loop {
+            // Revoke the lock before waiting, so that even a waiter with a timeout of zero replaces an expired holder.
+            self.release_if(|holder| holder.expires_at().is_some_and(|at| at <= Instant::now()));
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
             // timeout is cheaper than waking all waiters for each of the holder's statements.
             let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_TIMEOUT);
@@ -146,11 +155,9 @@ impl WriteLock {
             if let Ok(value) = timeout_at(expires_at.map_or(recheck_at, |at| at.min(recheck_at)), &mut released).await {
                 return Some(value);
             }
-            let now = Instant::now();
-            if now >= deadline {
+            if Instant::now() >= deadline {
                 return None;
             }
-            self.release_if(|holder| holder.expires_at().is_some_and(|at| at <= now));
         }
     }
 

@@ -50,7 +50,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
 use crate::member::Peer;
-use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard};
+use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard, busy_deadline};
 use crate::node::{Inner, Node};
 use crate::raft::control;
 use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
@@ -78,6 +78,9 @@ const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; 
 pub struct WriteOptions {
     /// Maximum execution time of the whole request; see [`Node::execution_time_max`].
     pub execution_time_max: Duration,
+    /// The client's limit on the wait for the write lock. When it expires, the write fails with
+    /// [`Error::TransactionBusy`].
+    pub busy_timeout_ms: Option<u32>,
     /// An arbitrary number that is the same for all requests of one client. Clients are served round-robin.
     pub client_id: u64,
     /// The client's address, for [`Node::active_writes`].
@@ -88,6 +91,7 @@ impl Default for WriteOptions {
     fn default() -> Self {
         Self {
             execution_time_max: Duration::MAX,
+            busy_timeout_ms: None,
             client_id: 0,
             client: None,
         }
@@ -432,10 +436,15 @@ impl Node {
             is_running: false,
             ..self.make_active_write(command.statements())
         };
+        // An expired busy timeout must not look like overload, because a proxy would resend the write and wait again.
+        let (lock_deadline, timeout_error) = match busy_deadline(options.busy_timeout_ms, deadline) {
+            Some(busy_deadline) => (busy_deadline, Error::TransactionBusy),
+            None => (deadline, LOCK_TIMEOUT_ERROR),
+        };
         let acquiring = async {
             tokio::select! {
                 biased;
-                permit = self.inner.write_lock.acquire_permit(deadline) => permit.map(Some).ok_or(LOCK_TIMEOUT_ERROR),
+                permit = self.inner.write_lock.acquire_permit(lock_deadline) => permit.map(Some).ok_or(timeout_error),
                 // At worst, this makes the transaction that holds the lock fail with a conflict.
                 () = self.inner.write_queue.wait_until_expedited(&command) => Ok(None),
             }

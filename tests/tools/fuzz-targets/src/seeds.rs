@@ -432,6 +432,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
             freshness_strict: true,
         }),
         db_timeout_us: 9,
+        busy_timeout_ms: Some(300),
         qualify_columns: true,
         timings: true,
         application_tables: true,

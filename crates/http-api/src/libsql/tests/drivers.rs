@@ -1,5 +1,6 @@
 //! Tests the extensions to the libSQL protocol that exist for drivers.
 
+use hyper::Method;
 use serde_json::{Value, json};
 use service::{Error, FailureKind};
 
@@ -77,4 +78,42 @@ async fn extended_code_shows_whether_to_run_the_transaction_again() {
         let error = HranaError::from(Error::from(kind));
         assert_eq!((error.code, error.extended_code), codes);
     }
+}
+
+#[tokio::test]
+async fn busy_timeout_limits_every_wait_for_the_write_lock() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    let (waiter, set) = run_on_stream(&server, &Value::Null, &["PRAGMA busy_timeout=20"]).await;
+    let (_, read) = run_on_stream(&server, &waiter, &["PRAGMA busy_timeout"]).await;
+    for result in [set, read] {
+        assert_eq!(result["response"]["result"]["rows"][0][0]["value"], "20", "{result}");
+    }
+    let insert = "INSERT INTO t VALUES(1)";
+    for statements in [
+        &[insert][..],
+        &["BEGIN IMMEDIATE"],
+        &["BEGIN", insert],
+        &["BEGIN CONCURRENT", insert, "COMMIT"],
+    ] {
+        // Without the busy timeout, the waiter would get the lock after the holder has been idle for 5 seconds.
+        let (holder, _) = run_on_stream(&server, &Value::Null, &["BEGIN IMMEDIATE", "SELECT 1"]).await;
+        let (_, result) = run_on_stream(&server, &waiter, statements).await;
+        assert_eq!(
+            error_codes(&result),
+            ["SQLITE_BUSY", "SQLITE_BUSY_SNAPSHOT"],
+            "{statements:?}"
+        );
+        run_on_stream(&server, &holder, &["ROLLBACK"]).await;
+    }
+    let (_, result) = run_on_stream(&server, &waiter, &[insert, "SELECT count(*) FROM t"]).await;
+    assert_eq!(result["response"]["result"]["rows"][0][0]["value"], "1");
+
+    // In a session of the HTTP API, the PRAGMA also applies to the request that contains it.
+    run_on_stream(&server, &Value::Null, &["BEGIN IMMEDIATE", "SELECT 1"]).await;
+    let body = json!(["PRAGMA busy_timeout=0", insert]).to_string();
+    let response = server
+        .send(Method::POST, "/db/execute", &[("x-quorlite-session", "new")], &body)
+        .await;
+    assert_eq!(response.status, 409, "{}", response.body);
 }

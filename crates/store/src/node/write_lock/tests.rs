@@ -117,3 +117,13 @@ async fn busy_holder_keeps_lock_for_30_seconds() {
     assert!(lock.acquire(deadline_in(60)).await.is_some());
     assert_eq!(started.elapsed(), Duration::from_secs(10));
 }
+
+#[tokio::test(start_paused = true)]
+async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let guard = lock.acquire(deadline_in(0)).await.unwrap();
+    assert!(lock.acquire_permit(deadline_in(0)).await.is_none());
+    tokio::time::advance(Duration::from_secs(1)).await;
+    assert!(lock.acquire_permit(deadline_in(0)).await.is_some());
+    assert!(!guard.is_held());
+}
