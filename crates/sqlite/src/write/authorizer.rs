@@ -401,6 +401,9 @@ fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) ->
     if name.eq_ignore_ascii_case("defer_foreign_keys") {
         context.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
     }
+    if name.eq_ignore_ascii_case(WRITE_LOCK_PRAGMA) {
+        context.add_flags(StatementFlags::WRITE_LOCK);
+    }
     if value.is_none() && is_node_local_pragma(name) {
         context.add_flags(StatementFlags::NODE_LOCAL);
     }
@@ -454,6 +457,9 @@ const TIMEOUT_PRAGMA_MESSAGE: &str =
     "PRAGMA db_timeout takes a number of milliseconds, and must be sent on its own in a session or a libSQL stream";
 const NODE_LOCAL_PRAGMA_MESSAGE: &str =
     "the result of this pragma differs between nodes, so it cannot be used in a write";
+
+/// The pragma that makes an interactive transaction acquire the write lock. SQLite does not have this pragma.
+const WRITE_LOCK_PRAGMA: &str = "write_lock";
 
 /// Pragmas whose result depends only on the schema and the data. Their argument, e.g. a table name, only selects what
 /// to report and does not change a setting.
@@ -547,6 +553,7 @@ fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDec
         // Ignore `PRAGMA optimize`. It chooses the tables to analyze based on the connection's query history, which
         // differs between nodes.
         _ if name == "optimize" => PragmaDecision::Ignore,
+        None if name == WRITE_LOCK_PRAGMA => PragmaDecision::Ignore,
         None if setting.is_some() => PragmaDecision::Allow,
         None if is_listed(READ_ONLY_PRAGMAS)
             || is_listed(IGNORED_PRAGMAS)

@@ -169,6 +169,8 @@ impl StatementFlags {
     pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
     /// The statement is DROP TABLE.
     pub(crate) const DROP_TABLE: Self = Self(1 << 15);
+    /// The statement is `PRAGMA write_lock`.
+    pub(crate) const WRITE_LOCK: Self = Self(1 << 16);
     /// The statement is CREATE VIEW.
     pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
     /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.

@@ -79,6 +79,8 @@ pub struct ForkStatementResult {
     pub requires_unchanged: bool,
     /// Whether the statement wrote or attempted to write.
     pub has_written: bool,
+    /// Whether the statement requests the write lock with `PRAGMA write_lock`.
+    pub requests_lock: bool,
     /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
     pub ended_transaction: bool,
 }
@@ -93,6 +95,7 @@ impl ForkStatementResult {
             requires_unchanged: true,
             has_written: false,
             ended_transaction: true,
+            requests_lock: false,
         }
     }
 }
@@ -123,6 +126,7 @@ struct ExecutionSummary {
     /// changes a setting.
     must_replay: bool,
     has_written: bool,
+    requests_lock: bool,
     /// Set if the last statement's result can differ between nodes.
     is_node_local: bool,
     /// Set if the transaction may commit only if the database has not changed since the fork was created.
@@ -192,6 +196,7 @@ impl TransactionRun {
             can_skip: !summary.must_replay && !is_prepare_error,
             requires_unchanged: summary.requires_unchanged,
             has_written: summary.has_written,
+            requests_lock: summary.requests_lock,
             ended_transaction: engine.is_rolled_back(),
         })
     }
@@ -313,6 +318,7 @@ impl ExecutionSummary {
     fn record_statement(&mut self, info: StatementProperties) {
         self.must_replay |= !is_query(info);
         self.has_written |= !info.is_read;
+        self.requests_lock |= info.flags.has(StatementFlags::WRITE_LOCK) && !info.is_explain;
         self.is_node_local = info.is_node_local();
         self.requires_unchanged |= self.is_node_local;
     }

@@ -60,7 +60,7 @@ const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum TransactionMode {
-    /// `BEGIN`: acquires the write lock at the first write, on the leader.
+    /// `BEGIN`: acquires the write lock at the first write or at `PRAGMA write_lock`, on the leader.
     Deferred = 0,
     /// `BEGIN IMMEDIATE`: acquires the write lock immediately, so COMMIT does not fail with a conflict unless the
     /// transaction loses the lock.
@@ -127,6 +127,8 @@ struct TransactionState {
     /// statements.
     is_read_only: bool,
     has_written: bool,
+    /// Whether the current request contains `PRAGMA write_lock`.
+    requests_lock: bool,
     /// Whether a statement caused a rollback.
     has_rolled_back: bool,
     /// If the fork was opened without confirming leadership with a quorum, the term in which this node was the leader.
@@ -394,6 +396,7 @@ impl InteractiveTransaction {
             Phase::Unsent(_) => return Err(self.end_with_reason(ALREADY_ENDED_REASON)),
             Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
         };
+        state.requests_lock = false;
         let sent_count = state.entry.statements.len();
         let time_max = self.node.execution_time_max(&statements, self.execution_timeout);
         let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
@@ -419,7 +422,7 @@ impl InteractiveTransaction {
         let deadline = deadline + started_at.elapsed();
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
-        if self.mode == TransactionMode::Deferred && state.has_written && !state.has_rolled_back {
+        if self.needs_write_lock(&state) {
             self.acquire_write_lock(deadline).await?;
             if let Some(_running) = self.begin_request() {
                 (state, results) = self.rebase(state, results, sent_count, deadline).await?;
@@ -434,6 +437,20 @@ impl InteractiveTransaction {
             self.phase = Phase::Open(state);
         }
         Ok(results)
+    }
+
+    /// Returns whether the statements that have just run require the transaction to acquire the write lock.
+    fn needs_write_lock(&self, state: &TransactionState) -> bool {
+        let is_needed = match self.mode {
+            TransactionMode::Deferred => state.has_written || state.requests_lock,
+            TransactionMode::Write => state.requests_lock && !self.holds_write_lock(),
+            TransactionMode::Concurrent | TransactionMode::Read => false,
+        };
+        is_needed && !state.has_rolled_back
+    }
+
+    fn holds_write_lock(&self) -> bool {
+        self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held)
     }
 
     /// Suspends the idle timeout of the write lock, if this transaction has acquired it.
@@ -467,7 +484,7 @@ impl InteractiveTransaction {
         deadline: Instant,
     ) -> Result<Box<TransactionState>, Error> {
         let inner = &self.node.inner;
-        let holds_lock = self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held);
+        let holds_lock = self.holds_write_lock();
         // A write that has timed out no longer delays the lock. Followers may already show it while the leader has not
         // applied it, so the leader must have applied its whole log. Raft's metrics cannot show that, because openraft
         // can append and commit an entry between two updates of its metrics.
@@ -510,6 +527,7 @@ impl InteractiveTransaction {
             memory: Reservation::new(Share::Transactions),
             is_read_only: options.is_read_only,
             has_written: false,
+            requests_lock: false,
             has_rolled_back: false,
             unconfirmed_term,
         }))
@@ -536,8 +554,8 @@ impl InteractiveTransaction {
             return Ok((state, results));
         }
         latest.entry.timeout_us = state.entry.timeout_us;
-        // The first fork was confirmed, and this one is at least as recent.
-        latest.unconfirmed_term = None;
+        // This fork is at least as recent as the first, so it needs a confirmation only if the first did.
+        latest.unconfirmed_term = state.unconfirmed_term;
         let replayed = self.run_in_fork(latest.fork.handle(), replay_time_max(&state.entry), move || {
             let results = latest.replay(state.entry.statements, sent_count)?;
             Ok(results.map(|results| (latest, results)))
@@ -761,6 +779,7 @@ impl TransactionState {
         self.entry.requires_unchanged_base |= output.requires_unchanged;
         self.entry.statements.push(statement);
         self.has_written |= output.has_written;
+        self.requests_lock |= output.requests_lock;
         Ok(output.result)
     }
 }

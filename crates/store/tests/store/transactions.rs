@@ -265,3 +265,23 @@ async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
         assert!(matches!(ended, Err(Error::TransactionAborted(_))), "{ended:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn pragma_write_lock_reacquires_a_lock_that_was_revoked() {
+    let (_cluster, leader) = create_stock_table(Cluster::form_inline(&["a"]).await).await;
+    let mut transaction = begin_transaction(&leader, TransactionMode::Write).await;
+    run_ok(&mut transaction, "SELECT 1").await;
+    // This write revokes the lock after the idle timeout.
+    execute_ok(&leader, &["UPDATE stock SET n = 6"]).await;
+    run_ok(
+        &mut transaction,
+        "PRAGMA write_lock; UPDATE stock SET n = n + 1 RETURNING n",
+    )
+    .await;
+    let write = leader.stamp(vec![Statement::new("DELETE FROM stock")], RequestKind::Execute, true);
+    let blocked = leader.write(write, Duration::from_secs(1)).await;
+    assert!(matches!(blocked, Err(Error::Overloaded(_))), "{blocked:?}");
+    let committed = transaction.commit(make_commit_key("locked"), TIMEOUT).await;
+    assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
+    assert_eq!(read_stock(&leader).await, ["7"]);
+}

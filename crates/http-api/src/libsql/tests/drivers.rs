@@ -117,3 +117,33 @@ async fn busy_timeout_limits_every_wait_for_the_write_lock() {
         .await;
     assert_eq!(response.status, 409, "{}", response.body);
 }
+
+#[tokio::test]
+async fn pragma_write_lock_acquires_the_lock_in_an_open_transaction() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t AS SELECT 1 AS a", json!([])).await;
+    let try_write = async || {
+        let write = ["PRAGMA busy_timeout=0", "UPDATE t SET a = a + 1"];
+        run_on_stream(&server, &Value::Null, &write).await.1["type"] == "ok"
+    };
+    let (baton, _) = run_on_stream(&server, &Value::Null, &["BEGIN", "SELECT 1"]).await;
+    assert!(try_write().await);
+    // The transaction continues on the latest data, and other writers now wait.
+    let (baton, read) = run_on_stream(&server, &baton, &["PRAGMA write_lock", "SELECT a FROM t"]).await;
+    assert_eq!(read["response"]["result"]["rows"][0][0]["value"], "2", "{read}");
+    assert!(!try_write().await);
+    let (_, committed) = run_on_stream(&server, &baton, &["UPDATE t SET a = 7", "COMMIT"]).await;
+    assert_eq!(committed["type"], "ok", "{committed}");
+
+    let (baton, read) = run_on_stream(&server, &Value::Null, &["BEGIN", "SELECT a FROM t"]).await;
+    assert_eq!(read["response"]["result"]["rows"][0][0]["value"], "7", "{read}");
+    assert!(try_write().await);
+    let (_, conflict) = run_on_stream(&server, &baton, &["PRAGMA write_lock"]).await;
+    assert_eq!(error_codes(&conflict), ["SQLITE_BUSY", "SQLITE_BUSY_SNAPSHOT"]);
+
+    for before in ["SELECT 1", "BEGIN READONLY", "BEGIN CONCURRENT"] {
+        let (_, result) = run_on_stream(&server, &Value::Null, &[before, "PRAGMA write_lock"]).await;
+        assert_eq!(result["type"], "ok", "{before}: {result}");
+        assert!(try_write().await, "{before}");
+    }
+}
