@@ -452,8 +452,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
          removed first"),
     supported_flag("txn-idle-timeout", Duration, "10m0s", "abort an interactive transaction that receives no request for this long"),
-    supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; additional transactions are rejected with \
-         status 503"),
+    supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; an additional transaction aborts one that \
+         has been idle for 10 seconds, or is rejected with status 503"),
     supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other writers are \
          waiting for the lock"),
     supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other writers are \

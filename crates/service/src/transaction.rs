@@ -51,6 +51,7 @@ use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, aut
 
 pub use store::node::transaction::TransactionMode;
 
+mod capacity;
 #[cfg(test)]
 mod tests;
 
@@ -248,6 +249,8 @@ pub struct TransactionReply {
 #[derive(Default)]
 pub struct Transactions {
     state: Mutex<TransactionTable>,
+    /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
+    admission: Mutex<()>,
     /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
     /// [`TransactionCounts`].
     counts: [AtomicU64; 4],
@@ -270,6 +273,8 @@ struct OpenTransaction {
     /// `None` once the transaction has ended. Locked for the duration of each request.
     transaction: tokio::sync::Mutex<Option<InteractiveTransaction>>,
     last_used: Mutex<Instant>,
+    /// The name of the user who began the transaction; `None` for an anonymous user.
+    user: Option<String>,
     /// The highest [`TransactionStatements::number`] so far.
     last_number: AtomicU64,
 }
@@ -375,21 +380,12 @@ impl Transactions {
         }
     }
 
-    /// Returns whether `caller` may begin another transaction on this node, which allows `open_max` open transactions.
-    /// A read-only user is also rejected once read-only transactions fill half of these slots, so that such users
-    /// cannot lock out writers.
-    fn has_capacity(&self, caller: &Caller, open_max: usize) -> bool {
-        let open = &self.lock_table().open;
-        let read_only_count = || open.keys().filter(|id| is_read_only(**id)).count();
-        open.len() < open_max
-            && (caller.identity.has_permission(Permission::Request) || read_only_count() < open_max.div_ceil(2))
-    }
-
     /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
-    fn insert(&self, id: u128, transaction: InteractiveTransaction) -> bool {
+    fn insert(&self, caller: &Caller, id: u128, transaction: InteractiveTransaction) -> bool {
         let open = OpenTransaction {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
+            user: caller.identity.name().map(str::to_owned),
             last_number: AtomicU64::new(0),
         };
         let mut table = self.lock_table();
@@ -645,13 +641,7 @@ impl Service {
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
         let node = &backend.node;
-        if !self.0.transactions.has_capacity(caller, node.transactions_max()) {
-            return Err(Error::new(
-                FailureKind::Busy,
-                "too many transactions are open on this node; try again later",
-            )
-            .into());
-        }
+        self.0.transactions.check_capacity(caller, node.transactions_max())?;
         let counters = begin.counters.unwrap_or_default();
         let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
         let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
@@ -669,7 +659,8 @@ impl Service {
                 | u64::from(begin.mode() == TransactionMode::Read),
             since_index: node.applied(),
         };
-        if self.0.transactions.insert(token.id(), transaction) {
+        let transactions = &self.0.transactions;
+        if transactions.admit(caller, node.transactions_max(), token.id(), transaction)? {
             let idle_timeout = self.0.options.transaction_idle_timeout;
             tokio::spawn(expire_idle_transactions(Arc::downgrade(&self.0), idle_timeout));
         }

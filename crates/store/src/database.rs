@@ -75,7 +75,8 @@ impl Databases {
             forks: Arc::new(ForkPool::new(
                 readers.clone(),
                 options.clone(),
-                config.transactions.open_max,
+                // The transaction that acquires the write lock briefly has two forks, while it moves to the latest data.
+                config.transactions.open_max.saturating_add(1),
             )),
             readers,
             options,

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use auth::{AccessControl, Credentials, Permission};
 use protocol::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 
+use super::capacity::EVICTION_IDLE_MIN;
 use super::{BeginTransaction, TransactionMode, TransactionToken};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
@@ -188,4 +190,92 @@ async fn last_select_returns_rows_despite_trailing_comment() {
         .await
         .unwrap();
     assert_eq!(first_integer(&result), 7);
+}
+
+/// Makes a transaction look as if it had been idle for `idle_time`.
+fn set_idle_time(client: &Client, token: TransactionToken, idle_time: Duration) {
+    let open = client.service().transactions().find(token.id()).unwrap();
+    *open.last_used.lock().unwrap() = tokio::time::Instant::now() - idle_time;
+}
+
+fn is_open(client: &Client, token: TransactionToken) -> bool {
+    client.service().transactions().find(token.id()).is_ok()
+}
+
+async fn try_begin(client: &Client, caller: &Caller, mode: TransactionMode) -> Result<TransactionToken, FailureKind> {
+    let begun = client.service().begin(caller, BeginTransaction::new(mode)).await;
+    begun
+        .map(|served| served.response.token.unwrap())
+        .map_err(|error| error.kind())
+}
+
+#[tokio::test]
+async fn longest_idle_transaction_is_evicted_at_the_limit() {
+    let client = Client::start(test_options()).await;
+    let mut tokens = Vec::new();
+    for _ in 0..client.node.node.transactions_max() {
+        let token = client.begin(TransactionMode::Concurrent).await;
+        client.run_statement(token, INSERT_SQL).await.unwrap();
+        tokens.push(token);
+    }
+    for token in &tokens {
+        set_idle_time(&client, *token, EVICTION_IDLE_MIN / 2);
+    }
+    let rejected = try_begin(&client, &client.caller, TransactionMode::Deferred).await;
+    assert_eq!(rejected, Err(FailureKind::Busy));
+
+    let (idle, longest_idle, running) = (tokens[0], tokens[1], tokens[2]);
+    for (token, factor) in [(idle, 1), (longest_idle, 2), (running, 3)] {
+        set_idle_time(&client, token, EVICTION_IDLE_MIN * factor);
+    }
+    let running_request = client.service().transactions().find(running.id()).unwrap();
+    let _running_request = running_request.transaction.lock().await;
+    let admitted = client.begin(TransactionMode::Deferred).await;
+    assert!(is_open(&client, idle) && is_open(&client, running));
+    let error = client.run_statement(longest_idle, INSERT_SQL).await.unwrap_err();
+    assert_eq!(error.kind(), FailureKind::TransactionAborted);
+    assert_eq!(client.commit(longest_idle).await, Err(FailureKind::TransactionAborted));
+
+    // The new transaction can write, although every slot is still in use.
+    client.run_statement(admitted, INSERT_SQL).await.unwrap();
+    client.commit(admitted).await.unwrap();
+    assert_eq!(client.count_committed_rows().await, 1);
+}
+
+#[tokio::test]
+async fn eviction_prefers_own_transactions_and_requires_execute_for_others() {
+    let client = Client::start(test_options()).await;
+    let users = tempfile::NamedTempFile::new().unwrap();
+    let json = r#"[{"username": "ada", "password": "p", "perms": ["query", "execute"]},
+        {"username": "bob", "password": "p", "perms": ["query", "execute"]},
+        {"username": "reader", "password": "p", "perms": ["query"]}]"#;
+    std::fs::write(users.path(), json).unwrap();
+    let access = AccessControl::from_file(users.path(), "").unwrap();
+    let log_in = async |name| {
+        let identity = access.authorize(Some(Credentials::user(name, "p")), Permission::Query, None);
+        Caller {
+            identity: identity.await.unwrap(),
+            ..client.caller.clone()
+        }
+    };
+    let (ada, bob, reader) = (log_in("ada").await, log_in("bob").await, log_in("reader").await);
+    let of_reader = try_begin(&client, &reader, TransactionMode::Read).await.unwrap();
+    let of_bob = try_begin(&client, &bob, TransactionMode::Deferred).await.unwrap();
+    let of_ada = try_begin(&client, &ada, TransactionMode::Deferred).await.unwrap();
+    while try_begin(&client, &ada, TransactionMode::Deferred).await.is_ok() {}
+    for (token, factor) in [(of_ada, 3), (of_bob, 2), (of_reader, 1)] {
+        set_idle_time(&client, token, EVICTION_IDLE_MIN * factor);
+    }
+    let list_open = || [of_ada, of_bob, of_reader].map(|token| is_open(&client, token));
+
+    try_begin(&client, &reader, TransactionMode::Read).await.unwrap();
+    assert_eq!(list_open(), [true, true, false]);
+    assert_eq!(
+        try_begin(&client, &reader, TransactionMode::Read).await,
+        Err(FailureKind::Busy)
+    );
+    try_begin(&client, &bob, TransactionMode::Deferred).await.unwrap();
+    assert_eq!(list_open(), [true, false, false]);
+    try_begin(&client, &bob, TransactionMode::Deferred).await.unwrap();
+    assert_eq!(list_open(), [false, false, false]);
 }
