@@ -38,6 +38,7 @@ use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
 
 use crate::accounting::{self, MemoryScope};
+use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, SELECT_PAGE};
@@ -94,6 +95,7 @@ pub struct ForkPool {
     readers: Arc<ReaderPool>,
     database: DatabaseOptions,
     open_max: usize,
+    clock: MonotonicClock,
     state: Arc<Mutex<PoolState>>,
 }
 
@@ -106,18 +108,20 @@ struct PoolState {
     idle_min: usize,
     /// Number of open forks.
     open: usize,
-    /// The snapshots of open forks, which [`ForkPool::abort_before`] searches.
-    snapshots: Vec<Weak<ForkSnapshot>>,
+    /// The snapshots of open forks, and when each was taken.
+    snapshots: Vec<(Weak<ForkSnapshot>, Instant)>,
 }
 
 impl ForkPool {
     /// Creates an empty pool for up to `open_max` forks.
-    /// Each fork is opened on the database generation that `readers` is using at that time.
-    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, open_max: usize) -> Self {
+    /// Each fork is opened on the database generation that `readers` is using at that time. `clock` measures the age of
+    /// forks.
+    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, open_max: usize, clock: MonotonicClock) -> Self {
         Self {
             readers,
             database,
             open_max,
+            clock,
             state: Arc::default(),
         }
     }
@@ -167,8 +171,8 @@ impl ForkPool {
             reader.reserve_retained_memory(&memory_scope);
         }
         let mut state = self.state.lock();
-        state.snapshots.retain(|known| known.strong_count() > 0);
-        state.snapshots.push(Arc::downgrade(&snapshot));
+        state.snapshots.retain(|(known, _)| known.strong_count() > 0);
+        state.snapshots.push((Arc::downgrade(&snapshot), (self.clock)()));
         drop(state);
         Ok(Fork {
             connection: Some(connection),
@@ -184,12 +188,31 @@ impl ForkPool {
 
     /// Aborts all forks that were opened before the entry at `index` was applied, and returns how many there were.
     pub fn abort_before(&self, index: u64) -> usize {
+        let outdated = self
+            .open_snapshots()
+            .filter(|(snapshot, _)| snapshot.applied_index < index);
+        outdated.map(|(snapshot, _)| snapshot.abort()).count()
+    }
+
+    /// Aborts all forks that have been open for at least `age_min`, and returns how many there were.
+    pub fn abort_older_than(&self, age_min: Duration) -> usize {
+        let old = self.open_snapshots().filter(|(_, age)| *age >= age_min);
+        old.map(|(snapshot, _)| snapshot.abort()).count()
+    }
+
+    /// Returns whether any fork has an open snapshot, which can prevent the WAL from restarting.
+    pub fn has_open_snapshots(&self) -> bool {
+        self.open_snapshots().next().is_some()
+    }
+
+    /// Returns each open snapshot and its age.
+    fn open_snapshots(&self) -> impl Iterator<Item = (Arc<ForkSnapshot>, Duration)> {
         let snapshots = self.state.lock().snapshots.clone();
-        let outdated = snapshots
-            .iter()
-            .filter_map(Weak::upgrade)
-            .filter(|snapshot| snapshot.applied_index < index && !snapshot.is_aborted());
-        outdated.map(|snapshot| snapshot.abort()).count()
+        let now = (self.clock)();
+        snapshots.into_iter().filter_map(move |(snapshot, taken_at)| {
+            let snapshot = snapshot.upgrade().filter(|snapshot| snapshot.is_open())?;
+            Some((snapshot, now.saturating_duration_since(taken_at)))
+        })
     }
 
     /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Call
@@ -416,7 +439,7 @@ fn take_snapshot(reader: CachedConnection, interrupt: Interrupt) -> Result<(Fork
 
 /// A private, writable view of the database at one log index. Dropping it discards all changes.
 pub struct Fork {
-    /// `None` only while the fork is being dropped.
+    /// `None` after [`Self::close`].
     connection: Option<ForkConnection>,
     run: TransactionRun,
     limits: SqlLimits,
@@ -564,10 +587,14 @@ impl Fork {
             snapshot: Arc::clone(&self.snapshot),
         }
     }
-}
 
-impl Drop for Fork {
-    fn drop(&mut self) {
+    /// Returns whether [`Self::close`] has been called.
+    pub fn is_closed(&self) -> bool {
+        self.connection.is_none()
+    }
+
+    /// Discards all changes and releases the snapshot. No statement can run afterward.
+    pub fn close(&mut self) {
         let Some(mut connection) = self.connection.take() else {
             return;
         };
@@ -577,6 +604,12 @@ impl Drop for Fork {
         if connection.roll_back(&self.snapshot) && !self.has_ended && !connection.cached_connection.should_close() {
             self.slot.return_connection(connection);
         }
+    }
+}
+
+impl Drop for Fork {
+    fn drop(&mut self) {
+        self.close();
     }
 }
 
@@ -597,7 +630,7 @@ impl ForkHandle {
 /// The reason why a fork can no longer run statements.
 #[derive(Debug, thiserror::Error)]
 pub enum ForkError {
-    /// [`ForkHandle::abort`] or [`ForkPool::abort_before`] was called.
+    /// [`ForkHandle::abort`], [`ForkPool::abort_before`] or [`ForkPool::abort_older_than`] was called.
     #[error("the transaction's database snapshot was released")]
     Aborted,
     /// The transaction exceeded a limit.

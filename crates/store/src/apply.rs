@@ -41,6 +41,7 @@ pub(crate) mod recovery_hints;
 pub mod state_hash;
 pub(crate) mod thread;
 pub(crate) mod transaction;
+pub mod transaction_pause;
 
 use std::path::Path;
 use std::slice;
@@ -66,6 +67,7 @@ use crate::apply::load::{Loads, as_load};
 use crate::apply::open_batch::OpenBatch;
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::state_hash::{StateHash, StateHashes};
+use crate::apply::transaction_pause::TransactionPause;
 use crate::environment::ClockMonitor;
 use crate::environment::crash_guard::CrashGuard;
 
@@ -256,10 +258,18 @@ impl Applier {
     }
 
     /// Registers the connection pools that can block a checkpoint. Checkpoints end the read transactions that idle
-    /// connections in `readers` keep open, and abort the interactive transactions in `forks` if the WAL grows too
-    /// large.
-    pub fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>) {
-        self.database_mut().checkpoints.set_reader_pools(readers, forks);
+    /// connections in `readers` keep open. If the interactive transactions in `forks` make the WAL grow too large,
+    /// checkpoints delay new transactions through `pause`, and abort old transactions.
+    pub fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>, pause: Arc<TransactionPause>) {
+        self.database_mut().checkpoints.set_reader_pools(readers, forks, pause);
+    }
+
+    /// Records whether the disk is close to its watermark. If so, checkpoints also abort short transactions that
+    /// prevent an oversized WAL from shrinking.
+    pub(crate) fn set_disk_space_low(&mut self, is_low: bool) {
+        if let Some(open) = &mut self.open {
+            open.checkpoints.is_disk_space_low = is_low;
+        }
     }
 
     /// Runs checkpoints on a background thread instead of inside [`Self::apply`].

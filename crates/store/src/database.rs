@@ -16,6 +16,7 @@ use sqlite::{
 };
 
 use crate::apply::GenerationSwitch;
+use crate::apply::transaction_pause::TransactionPause;
 use crate::config::Config;
 use crate::config::EXTENSIONS_DIR;
 use crate::environment::Runner;
@@ -35,6 +36,7 @@ pub struct Databases {
     generations: Mutex<GenerationStore>,
     readers: Arc<ReaderPool>,
     forks: Arc<ForkPool>,
+    transaction_pause: Arc<TransactionPause>,
     options: DatabaseOptions,
     compresses_transfers: bool,
 }
@@ -77,7 +79,10 @@ impl Databases {
                 options.clone(),
                 // The transaction that acquires the write lock briefly has two forks, while it moves to the latest data.
                 config.transactions.open_max.saturating_add(1),
+                // Tokio's clock is virtual in the simulator.
+                Arc::new(|| tokio::time::Instant::now().into_std()),
             )),
+            transaction_pause: Arc::default(),
             readers,
             options,
             compresses_transfers: config.compresses_databases,
@@ -128,6 +133,11 @@ impl Databases {
     /// which an interactive transaction runs.
     pub(crate) fn forks(&self) -> Arc<ForkPool> {
         self.forks.clone()
+    }
+
+    /// Returns the pause that delays new forks while a checkpoint waits for the open forks.
+    pub(crate) fn transaction_pause(&self) -> &Arc<TransactionPause> {
+        &self.transaction_pause
     }
 
     /// Creates an empty directory for the next generation.

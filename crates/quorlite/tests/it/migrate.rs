@@ -310,26 +310,29 @@ fn a_dry_run_without_schema_changes_prints_no_empty_heading() {
 
 #[test]
 fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
-    // Allow only one open transaction, so that a second dry run fails while the first is running. The test uses that
-    // failure to detect whether the first dry run is still running.
+    // With this flag, a node has two forks, so a third dry run fails while two are running. The test uses that failure
+    // to detect whether both are still running.
     let node = Node::start_with(&["-txn-max-open", "1"]);
     let endless = Directory::new(&[("1.sql", ENDLESS_INSERT)]);
     let probe = Directory::new(&[("1.sql", "")]);
-    let is_running = || probe.run(node.port, &["--dry-run"])["error"].is_string();
+    let are_running = || probe.run(node.port, &["--dry-run"])["error"].is_string();
     let start = || endless.spawn(node.port, &["--dry-run", "--json"]);
-    let mut child = start();
-    wait_until("the start of the dry run", || {
-        let is_started = is_running();
-        if child.try_wait().unwrap().is_none() {
-            return is_started;
+    let mut children = [start(), start()];
+    wait_until("the start of the dry runs", || {
+        let mut are_started = are_running();
+        for child in &mut children {
+            if child.try_wait().unwrap().is_some() {
+                (*child, are_started) = (start(), false);
+            }
         }
-        child = start();
-        false
+        are_started
     });
     node.execute("CREATE TABLE t(n)");
-    send_signal(child.id(), Signal::INT);
-    assert_error_contains(&wait_for_report(child), "cancel");
-    wait_until("the end of the dry run", || !is_running());
+    for child in children {
+        send_signal(child.id(), Signal::INT);
+        assert_error_contains(&wait_for_report(child), "cancel");
+        wait_until("the end of the dry run", || !are_running());
+    }
 }
 
 #[test]

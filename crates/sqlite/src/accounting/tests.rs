@@ -49,7 +49,7 @@ impl TestDatabase {
         ));
         let mut database = Self {
             writer,
-            forks: ForkPool::new(Arc::clone(&readers), options, 1),
+            forks: ForkPool::new(Arc::clone(&readers), options, 1, Arc::new(std::time::Instant::now)),
             readers,
             _generations: generations,
             _dir: dir,

@@ -77,6 +77,11 @@ impl ForkSnapshot {
         self.is_aborted.load(Ordering::Acquire)
     }
 
+    /// Returns whether the read transaction is still open. Does not wait for a page read that is in progress.
+    pub(crate) fn is_open(&self) -> bool {
+        !self.is_aborted() && self.reader.try_lock().is_none_or(|reader| reader.is_some())
+    }
+
     /// Ends the read transaction, and interrupts the fork's running statement.
     pub(crate) fn abort(&self) {
         // Keep the lock while interrupting. Otherwise this fork could be dropped in the meantime, and the interrupt

@@ -53,7 +53,7 @@ impl TestDatabase {
         let readers = ReaderPool::new(generation, options.clone(), ReaderPoolOptions::default(), clock);
         Self {
             writer,
-            pool: ForkPool::new(Arc::new(readers), options, open_max),
+            pool: ForkPool::new(Arc::new(readers), options, open_max, Arc::new(std::time::Instant::now)),
             index: 0,
             _generations: generations,
             _dir: dir,

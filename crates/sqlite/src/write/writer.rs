@@ -549,6 +549,12 @@ impl DatabaseWriter {
         Ok(progress)
     }
 
+    /// Returns whether a reader would prevent the WAL from restarting. Must be called directly after a
+    /// [`Self::finish_checkpoint`] that copied all frames.
+    pub fn has_wal_readers(&self) -> bool {
+        crate::ffi::connection::has_wal_readers(self.cached_connection.connection())
+    }
+
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
     /// against power loss, because SQLite fsyncs the new WAL header first.
     pub fn set_wal_size_limit(&self, frames: u32) -> Result<(), Error> {

@@ -17,13 +17,28 @@
 //!
 //! A restarted WAL reuses its file. A large write such as VACUUM makes that file *oversized*, so the restart also
 //! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
+//!
+//! The snapshots of interactive transactions can prevent the restart indefinitely, even if each transaction is short.
+//! The response depends on how large the WAL has become:
+//!
+//! | WAL | Response |
+//! | --- | --- |
+//! | oversized | Delay new transactions until the open ones finish ([`TransactionPause`]). If they do not, retry later. |
+//! | twice as large | Also abort transactions that have been open for [`ABORT_AGE_MIN`]. |
+//! | oversized, and the disk is nearly full | Abort all transactions if a pause has not helped. |
+//!
+//! Reads are never delayed or aborted here (invariant D10). If they overlap, an oversized WAL restarts once writes stop
+//! for as long as two reads take.
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use sqlite::Checkpointer;
 use sqlite::{CheckpointProgress, DatabaseOptions, DatabaseWriter, Error, ForkPool, ReaderPool};
-use tracing::warn;
+use tracing::{debug, warn};
+
+use crate::apply::transaction_pause::TransactionPause;
 
 /// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
 /// read, normally stays within a few times this size.
@@ -33,10 +48,15 @@ pub(super) const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
 const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
-/// When the WAL has grown by this multiple of the checkpoint threshold, open interactive transactions are aborted,
-/// because their read snapshots prevent the checkpoint from completing. With the default threshold and 4 KiB pages,
-/// this is 128 MiB.
+/// When the WAL has grown by this multiple of the checkpoint threshold, old interactive transactions are aborted,
+/// because their read snapshots prevent the checkpoint from completing. With the server's default threshold of 4 MiB,
+/// this is 64 MiB.
 const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
+/// How long a transaction must have been open before it is aborted because of the WAL's size.
+const ABORT_AGE_MIN: Duration = Duration::from_secs(10);
+/// If the WAL did not restart during a pause, the next pause begins after the WAL has grown by this multiple of the
+/// checkpoint threshold.
+const PAUSE_RETRY_WAL_FACTOR: u32 = 2;
 /// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
 /// they do not pay for growing the file again after each restart.
 const OVERSIZED_WAL_FACTOR: u32 = 8;
@@ -56,6 +76,13 @@ pub(super) struct Checkpoints {
     /// The forks (private database views) of interactive transactions. An open fork holds a read snapshot, which
     /// prevents the WAL from restarting.
     forks: Option<Arc<ForkPool>>,
+    pause: Arc<TransactionPause>,
+    /// The progress of the checkpoint when the latest pause began, or `None` if there was none since the WAL restarted.
+    last_pause: Option<CheckpointProgress>,
+    /// See [`crate::apply::Applier::set_disk_space_low`].
+    pub(super) is_disk_space_low: bool,
+    /// WAL size in frames when transactions were last aborted to free disk space.
+    disk_abort_frames: u32,
     /// The checkpoint connection, kept for reuse while no backfill is running.
     idle_checkpointer: Option<Checkpointer>,
     running_backfill: Option<BackfillThread>,
@@ -84,6 +111,10 @@ impl Checkpoints {
             threshold_frames,
             readers: None,
             forks: None,
+            pause: Arc::default(),
+            last_pause: None,
+            is_disk_space_low: false,
+            disk_abort_frames: 0,
             idle_checkpointer: None,
             running_backfill: None,
             backfilled: 0,
@@ -101,16 +132,22 @@ impl Checkpoints {
     }
 
     /// See [`crate::apply::Applier::set_reader_pools`].
-    pub(super) fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>) {
+    pub(super) fn set_reader_pools(
+        &mut self,
+        readers: Arc<ReaderPool>,
+        forks: Arc<ForkPool>,
+        pause: Arc<TransactionPause>,
+    ) {
         self.readers = Some(readers);
         self.forks = Some(forks);
+        self.pause = pause;
     }
 
-    /// Returns whether the next [`Self::advance`] will copy WAL frames to the database file, which also makes those
+    /// Returns whether the next [`Self::advance`] may copy WAL frames to the database file, which also makes those
     /// frames durable.
     pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {
         let is_idle = self.running_backfill.as_ref().is_none_or(JoinHandle::is_finished);
-        is_idle && self.should_checkpoint(writer.wal_frames())
+        (is_idle && self.should_checkpoint(writer.wal_frames())) || self.pause.is_active()
     }
 
     /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. The backoff after an attempt normally
@@ -163,7 +200,7 @@ impl Checkpoints {
             // A single large write does not abort interactive transactions. If the WAL was already over the growth
             // limit before this write, abort them, so that they cannot keep a whole series of large writes in the WAL.
             if self.last_frames >= growth_frames_max {
-                self.abort_forks();
+                self.abort_forks(ABORT_AGE_MIN);
             }
             // A restart is normally detected by the WAL shrinking. A large write can restart the WAL and still leave it
             // larger than before, so assume that the WAL has restarted.
@@ -174,23 +211,67 @@ impl Checkpoints {
         self.is_wal_idle = frames == self.last_frames;
         self.last_frames = frames;
         self.poll_backfill()?;
-        let is_backing_off = frames < self.retry_at_frames;
-        if self.running_backfill.is_some()
-            || !should_checkpoint
-            || (is_backing_off && frames <= self.wal_file_frames_max())
-        {
+        if self.running_backfill.is_some() {
             return Ok(());
         }
-        self.close_idle_snapshots();
-        let is_growing = !self.is_wal_idle && !is_backing_off;
-        if is_growing && frames - self.large_write_end_frames >= growth_frames_max {
-            self.abort_forks();
+        if !self.pause.is_active() {
+            let is_backing_off = frames < self.retry_at_frames;
+            if !should_checkpoint || (is_backing_off && frames <= self.wal_file_frames_max()) {
+                return Ok(());
+            }
+            let is_growing = !self.is_wal_idle && !is_backing_off;
+            if is_growing && frames - self.large_write_end_frames >= growth_frames_max {
+                self.abort_forks(ABORT_AGE_MIN);
+            }
+            if frames > self.wal_file_frames_max() && self.has_open_forks() {
+                self.pause_or_abort_transactions();
+            }
         }
-        let remaining = frames.saturating_sub(self.backfilled);
+        // During a pause, wait for the open transactions. A backfill would still be running when they finish.
+        if self.pause.is_active() && self.has_open_forks() {
+            return Ok(());
+        }
+        self.copy_frames(writer, options, in_background)
+    }
+
+    /// Handles transactions that are open while the WAL is oversized.
+    fn pause_or_abort_transactions(&mut self) {
+        let (frames, backfilled) = (self.last_frames, self.backfilled);
+        let retry_growth = self.threshold_frames.saturating_mul(PAUSE_RETRY_WAL_FACTOR);
+        // If no frame could be copied since the previous pause, a long transaction, read or backup still has the same
+        // snapshot open, and another pause would not help.
+        let should_retry =
+            |last: CheckpointProgress| frames - last.log_frames >= retry_growth && backfilled > last.backfilled;
+        if self.last_pause.is_none_or(should_retry) {
+            debug!(frames, "delaying new transactions so that the WAL can restart");
+            self.last_pause = Some(CheckpointProgress {
+                log_frames: frames,
+                backfilled,
+            });
+            self.pause.begin();
+        } else if self.is_disk_space_low && frames > self.disk_abort_frames {
+            // One abort per WAL size is enough. Without further writes, later snapshots do not prevent the restart.
+            self.disk_abort_frames = frames;
+            self.abort_forks(Duration::ZERO);
+        }
+    }
+
+    /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
+    fn copy_frames(
+        &mut self,
+        writer: &mut DatabaseWriter,
+        options: &DatabaseOptions,
+        in_background: bool,
+    ) -> Result<(), Error> {
+        self.close_idle_snapshots();
+        let remaining = self.last_frames.saturating_sub(self.backfilled);
         // If a backfill did not halve the number of uncopied frames, writes are arriving too fast for another backfill
-        // to help much. Pause the writer for longer instead, and finish the checkpoint now.
+        // to help much. Pause the writer for longer instead, and finish the checkpoint now. Do the same while new
+        // transactions are waiting.
         let is_stuck = self.remaining.is_some_and(|before| remaining > before / 2);
-        if remaining <= FINISH_FRAMES_MAX || (is_stuck && remaining <= FORCED_FINISH_FRAMES_MAX) {
+        if remaining <= FINISH_FRAMES_MAX
+            || ((is_stuck || self.pause.is_active()) && remaining <= FORCED_FINISH_FRAMES_MAX)
+        {
             return self.finish_checkpoint(writer);
         }
         let mut checkpointer = match self.idle_checkpointer.take() {
@@ -220,6 +301,7 @@ impl Checkpoints {
         let mut next = Self::new(self.threshold_frames);
         next.readers = self.readers.take();
         next.forks = self.forks.take();
+        next.pause = self.pause.clone();
         Ok(next)
     }
 
@@ -259,9 +341,12 @@ impl Checkpoints {
         self.close_idle_snapshots();
         self.record_backfill(result);
         writer.set_wal_size_limit(self.wal_file_frames_max())?;
-        if self.last_frames > self.wal_file_frames_max() && result.is_some_and(|result| !result.is_blocked_by_reader())
-        {
+        // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
+        // overlapping readers could keep it oversized forever.
+        let is_complete = result.is_some_and(|result| !result.is_blocked_by_reader());
+        if self.last_frames > self.wal_file_frames_max() && is_complete && !writer.has_wal_readers() {
             writer.restart_wal()?;
+            self.pause.end();
         }
         // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
         // before trying again.
@@ -275,13 +360,17 @@ impl Checkpoints {
         }
     }
 
-    /// Aborts the interactive transactions that pin the WAL. Limiting the age of each transaction would not bound the
-    /// WAL's size, because a series of overlapping transactions can pin the WAL indefinitely.
-    fn abort_forks(&self) {
-        let count = self.forks.as_ref().map_or(0, |forks| forks.abort_before(u64::MAX));
+    fn has_open_forks(&self) -> bool {
+        self.forks.as_ref().is_some_and(|forks| forks.has_open_snapshots())
+    }
+
+    /// Aborts the interactive transactions whose snapshots have been open for at least `age_min`.
+    fn abort_forks(&self, age_min: Duration) {
+        let count = self.forks.as_ref().map_or(0, |forks| forks.abort_older_than(age_min));
         if count > 0 {
             warn!(
                 count,
+                is_disk_space_low = self.is_disk_space_low,
                 "aborted interactive transactions because they were blocking WAL checkpoints"
             );
         }
@@ -299,6 +388,9 @@ impl Checkpoints {
         self.remaining = None;
         self.retry_at_frames = 0;
         self.large_write_end_frames = 0;
+        self.last_pause = None;
+        self.disk_abort_frames = 0;
+        self.pause.end();
     }
 }
 

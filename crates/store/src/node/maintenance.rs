@@ -41,6 +41,13 @@ const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// captured row changes) are deleted so that writes can continue.
 const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
 
+/// When free disk space is less than this many bytes above the watermark, even short transactions are aborted if they
+/// keep an oversized WAL from restarting.
+const WAL_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
+
+/// How often a checkpoint is attempted while it delays new transactions.
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
 /// Minimum time between snapshots. Under full load, the entry count threshold alone would trigger several snapshots per
 /// second, and each snapshot fsyncs everything that SQLite has written.
 const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -244,9 +251,38 @@ async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
     }
 }
 
+/// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
+/// finish. See [`crate::apply::transaction_pause`].
+pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
+    let pause = inner.databases.transaction_pause();
+    if !pause.is_active() {
+        return;
+    }
+    if pause.add_waiter() {
+        // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a task,
+        // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
+        let inner = inner.clone();
+        tokio::spawn(async move {
+            let (databases, quarantine) = (&inner.databases, &inner.raft_node.progress.health.quarantine);
+            while databases.transaction_pause().is_active() && !quarantine.is_active() {
+                if !databases.forks().has_open_snapshots() {
+                    finish_checkpoints(&inner).await;
+                }
+                tokio::time::sleep(PAUSE_POLL_INTERVAL).await;
+            }
+        });
+    }
+    pause.wait().await;
+}
+
 /// Lets the apply thread finish checkpoints between batches.
 async fn finish_checkpoints(inner: &Inner) {
-    match inner.executor.run(Applier::advance_checkpoint).await {
+    let is_disk_space_low = inner.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
+    let advance = move |applier: &mut Applier| {
+        applier.set_disk_space_low(is_disk_space_low);
+        applier.advance_checkpoint()
+    };
+    match inner.executor.run(advance).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
             inner

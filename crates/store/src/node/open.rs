@@ -213,7 +213,11 @@ fn open_applier(config: &Config, database_recovery: &DatabaseRecovery<'_>, runne
         opened => opened?,
     };
     applier.set_recovery_hints(recovery_hints);
-    applier.set_reader_pools(databases.readers(), databases.forks());
+    applier.set_reader_pools(
+        databases.readers(),
+        databases.forks(),
+        databases.transaction_pause().clone(),
+    );
     if runner == Runner::Threads {
         applier.enable_background_checkpoints();
     }

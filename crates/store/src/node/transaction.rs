@@ -40,6 +40,7 @@ use tokio::time::Instant;
 use crate::apply::transaction::ABORTED_CODE;
 use crate::database::run_low_priority;
 use crate::error::{Error, WriteOutcome};
+use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
@@ -423,10 +424,7 @@ impl InteractiveTransaction {
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
         if self.needs_write_lock(&state) {
-            self.acquire_write_lock(deadline).await?;
-            if let Some(_running) = self.begin_request() {
-                (state, results) = self.rebase(state, results, sent_count, deadline).await?;
-            }
+            (state, results) = self.lock_and_rebase(state, results, sent_count, deadline).await?;
         }
         self.counters = state.fork.counters();
         if state.has_rolled_back {
@@ -497,6 +495,11 @@ impl InteractiveTransaction {
                 .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
                 .await?;
         }
+        // The holder of the write lock is not delayed. The transactions that the pause waits for may need the lock, and
+        // the holder's own snapshot is released before the next write is applied.
+        if !holds_lock {
+            wait_for_transaction_pause(inner).await;
+        }
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             foreign_keys: self.foreign_keys.unwrap_or_else(|| self.node.enforces_foreign_keys()),
@@ -533,6 +536,26 @@ impl InteractiveTransaction {
         }))
     }
 
+    /// Acquires the write lock, and then moves the transaction to the latest content with [`Self::rebase`].
+    async fn lock_and_rebase(
+        &mut self,
+        mut state: Box<TransactionState>,
+        results: Vec<StatementResult>,
+        sent_count: usize,
+        deadline: Instant,
+    ) -> Result<(Box<TransactionState>, Vec<StatementResult>), Error> {
+        // The current holder will probably commit, which makes this fork outdated. Release its snapshot before waiting,
+        // so that a queue of waiting transactions does not prevent the WAL from restarting.
+        if self.node.inner.write_lock.is_taken() {
+            state.fork.close();
+        }
+        self.acquire_write_lock(deadline).await?;
+        match self.begin_request() {
+            None if !state.fork.is_closed() => Ok((state, results)),
+            _running => self.rebase(state, results, sent_count, deadline).await,
+        }
+    }
+
     /// Replays the transaction in a new fork if the database has changed. The client has already received the first
     /// `sent_count` results, so the transaction ends with a conflict if any of those results differs in the replay.
     async fn rebase(
@@ -550,7 +573,7 @@ impl InteractiveTransaction {
         let mut latest = self.open_fork(counters, deadline).await.inspect_err(|error| {
             self.phase = Phase::Ended(error.to_string());
         })?;
-        if latest.entry.base == state.entry.base {
+        if latest.entry.base == state.entry.base && !state.fork.is_closed() {
             return Ok((state, results));
         }
         latest.entry.timeout_us = state.entry.timeout_us;

@@ -106,6 +106,11 @@ impl WriteLock {
         })
     }
 
+    /// Returns whether a transaction holds the lock or is waiting for it.
+    pub(crate) fn is_taken(&self) -> bool {
+        self.queue.try_lock().is_err()
+    }
+
     /// Returns a write permit if the gate is open.
     pub(crate) fn try_acquire_permit(&self) -> Option<WritePermit> {
         self.gate.clone().try_read_owned().ok()

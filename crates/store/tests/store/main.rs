@@ -24,4 +24,5 @@ mod statement_corruption;
 mod support;
 mod transactions;
 mod upgrades;
+mod wal_restart;
 mod write_queue;

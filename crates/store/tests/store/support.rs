@@ -203,7 +203,8 @@ impl Cluster {
         Self::form_with_runner(Runner::Threads, names, change).await
     }
 
-    async fn form_with_runner(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
+    /// Like [`Self::form_with`], but `runner` determines where the nodes do their blocking work.
+    pub async fn form_with_runner(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
         let network = Arc::new(TestNetwork::default());
         let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
         for name in names {

@@ -6,7 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use sqlite::disk::{self, FaultAction, FileFaults};
-use sqlite::{ContentSnapshot, ForkOptions, ForkPool, QueryCancelToken, ReaderPool, ReaderPoolOptions, SnapshotLimits};
+use sqlite::{
+    ContentSnapshot, ForkOptions, ForkPool, MonotonicClock, QueryCancelToken, ReaderPool, ReaderPoolOptions,
+    SnapshotLimits,
+};
 
 use super::Fixture;
 
@@ -81,9 +84,9 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
     }
 }
 
-#[test]
-fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
-    let mut fixture = Fixture::new();
+/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames, and
+/// old transactions are aborted at 256 frames.
+fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<ForkPool> {
     fixture.execute("CREATE TABLE t(a)");
     let readers = Arc::new(ReaderPool::new(
         fixture.generations.current().clone(),
@@ -91,26 +94,80 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
         ReaderPoolOptions::default(),
         Arc::new(Instant::now),
     ));
-    let forks: Arc<ForkPool> = ForkPool::new(readers.clone(), fixture.options.clone(), 8).into();
-    fixture.applier().set_reader_pools(readers, forks.clone());
+    let forks: Arc<ForkPool> = ForkPool::new(readers.clone(), fixture.options.clone(), 8, clock).into();
+    fixture
+        .applier()
+        .set_reader_pools(readers, forks.clone(), Arc::default());
     fixture.applier().set_checkpoint_threshold(16);
     fixture.applier().checkpoints_in_background = true;
-    let run_maintenance = |fixture: &mut Fixture| {
-        for _ in 0..5 {
-            fixture.applier().database_mut().checkpoints.wait_for_backfill();
-            fixture.applier().advance_checkpoint().unwrap();
-        }
-    };
+    forks
+}
+
+/// Runs five iterations of the maintenance loop, in virtual time.
+async fn run_maintenance(fixture: &mut Fixture) {
+    for _ in 0..5 {
+        tokio::time::advance(Duration::from_millis(100)).await;
+        fixture.applier().database_mut().checkpoints.wait_for_backfill();
+        fixture.applier().advance_checkpoint().unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overlapping_reads_do_not_keep_an_idle_wal_oversized() {
+    let mut fixture = Fixture::new();
+    create_table_and_forks(&mut fixture, Arc::new(Instant::now));
+    let mut reader = pin_snapshot(&fixture);
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    for _ in 0..3 {
+        // The next read begins before the previous read ends.
+        reader = pin_snapshot(&fixture);
+        run_maintenance(&mut fixture).await;
+    }
+    assert!(fixture.applier().wal_bytes() < 16 * FRAME_BYTES);
+    drop(reader);
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_transaction_is_aborted_only_if_disk_space_is_low() {
+    let mut fixture = Fixture::new();
+    let now = Instant::now();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
+    let _short = forks.open(&ForkOptions::default()).unwrap();
+    for bytes in [2_000_000, 2_000_000, 100_000, 100_000] {
+        fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
+        run_maintenance(&mut fixture).await;
+    }
+    assert!(forks.has_open_snapshots());
+
+    fixture.applier().set_disk_space_low(true);
+    run_maintenance(&mut fixture).await;
+    assert!(!forks.has_open_snapshots());
+    assert!(fixture.applier().wal_bytes() < 16 * FRAME_BYTES);
+
+    // Aborting a transaction would not free any space while the WAL is small.
+    let _next = forks.open(&ForkOptions::default()).unwrap();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture).await;
+    assert!(forks.has_open_snapshots());
+}
+
+#[tokio::test(start_paused = true)]
+async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
+    let mut fixture = Fixture::new();
+    // A minute passes whenever the clock is read, so every fork is old.
+    let (started_at, minutes) = (Instant::now(), AtomicU64::new(0));
+    let clock = move || started_at + Duration::from_secs(60 * minutes.fetch_add(1, Ordering::Relaxed));
+    let forks = create_table_and_forks(&mut fixture, Arc::new(clock));
 
     // After an ordinary checkpoint, a large write restarts the WAL but leaves it larger than before. The restart must
     // still be detected.
     fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
-    run_maintenance(&mut fixture);
+    run_maintenance(&mut fixture).await;
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     let _after_large_write = forks.open(&ForkOptions::default()).unwrap();
-    run_maintenance(&mut fixture);
+    run_maintenance(&mut fixture).await;
     fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
-    run_maintenance(&mut fixture);
+    run_maintenance(&mut fixture).await;
     assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
 
     // The WAL also restarts if a smaller write directly follows the checkpoint of a larger one.
@@ -118,7 +175,7 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
     fixture.applier().database_mut().checkpoints.wait_for_backfill();
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     let _after_two_writes = forks.open(&ForkOptions::default()).unwrap();
-    run_maintenance(&mut fixture);
+    run_maintenance(&mut fixture).await;
     fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
     assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
 
@@ -126,7 +183,7 @@ fn transaction_is_aborted_only_if_the_wal_keeps_growing() {
         let _blocking = forks.open(&ForkOptions::default()).unwrap();
         for _ in 0..count {
             fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
-            run_maintenance(&mut fixture);
+            run_maintenance(&mut fixture).await;
         }
         assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
     }

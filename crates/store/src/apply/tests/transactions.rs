@@ -26,7 +26,7 @@ impl Client {
             ReaderPoolOptions::default(),
             Arc::new(Instant::now),
         );
-        let pool = ForkPool::new(Arc::new(readers), fixture.options.clone(), 8);
+        let pool = ForkPool::new(Arc::new(readers), fixture.options.clone(), 8, Arc::new(Instant::now));
         let fork = pool.open(&ForkOptions::default()).unwrap();
         let transaction = TransactionCommit {
             base: fork.content_id(),
