@@ -97,6 +97,9 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
     stream.values = requested_value_encoding(request);
+    if request.uri.path().starts_with("/v3") {
+        stream.use_version_3();
+    }
     let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
     let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
     for (index, request) in requests.into_iter().enumerate() {
@@ -144,6 +147,7 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
         return stream_cursor_response(state, caller, stream.into_state(), keyed, steps, values).await;
     }
     let mut stream = stream.with_key(keyed);
+    stream.use_version_3();
     let mut results = ResultWriter::new(ResultFormat::Cursor);
     results.values = values;
     stream.run_batch(steps, &mut results).await;

@@ -10,6 +10,8 @@ use std::fmt;
 
 /// A generic error, e.g. a syntax error.
 pub const SQLITE_ERROR: i32 = 1;
+/// The statement belongs to a transaction that was rolled back.
+pub const SQLITE_ABORT: i32 = 4;
 /// The statement conflicts with another transaction, and can be retried.
 pub const SQLITE_BUSY: i32 = 5;
 /// There is not enough memory for the statement.

@@ -16,6 +16,8 @@
 //! * If the server aborts a transaction, e.g. after a timeout, the transaction stays open in the session. As in
 //!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
 //!   be committed individually.
+//! * A statement such as `INSERT OR ROLLBACK` ends its transaction, as in SQLite. If the client's protocol cannot report
+//!   that, the rest of the transaction would likewise be committed, so writes fail until BEGIN, COMMIT or ROLLBACK.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
 //! * A TEMP table never vanishes while its session continues. It lasts only until its transaction commits, whereas
 //!   SQLite would keep it, so a script that copies a table to a TEMP table and drops the original would lose both
@@ -25,7 +27,7 @@
 mod keyed;
 mod state;
 
-use protocol::error::{SQLITE_MISUSE, SqlError};
+use protocol::error::{SQLITE_ABORT, SQLITE_MISUSE, SqlError};
 use protocol::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
     StatementResult, Value, WriteCounters, WriteReply,
@@ -48,6 +50,8 @@ const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists
 const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT started, SAVEPOINT, RELEASE and ROLLBACK TO cannot be combined with other \
      statements; send them separately";
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
+const ROLLED_BACK_MESSAGE: &str =
+    "cannot write because an earlier statement rolled back the transaction; run ROLLBACK and start again";
 const COMMITTED_EARLIER_MESSAGE: &str =
     "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
@@ -63,6 +67,8 @@ pub struct Session<'r> {
     /// Whether the session runs no writes after the current call of [`Self::run`], which may then leave TEMP tables
     /// behind.
     pub is_last_request: bool,
+    /// Whether the client can find out that a failed statement has ended its transaction.
+    pub can_report_autocommit: bool,
     /// If set, the request that is being handled can be resent without applying any of its writes twice.
     pub keyed: Option<Box<KeyedRequest>>,
 }
@@ -88,6 +94,7 @@ impl<'r> Session<'r> {
             caller,
             state,
             is_last_request: false,
+            can_report_autocommit: true,
             keyed: None,
         }
     }
@@ -193,6 +200,11 @@ impl<'r> Session<'r> {
             [only] if only.condition.is_none() => sql_syntax::classify(&only.sql),
             _ => StatementKind::Other,
         };
+        if self.state.has_unseen_rollback
+            && let Some(handled) = self.handle_after_unseen_rollback(kind, &only)
+        {
+            return handled;
+        }
         match (only, self.state.transaction) {
             (StatementKind::Control(Control::Begin(mode)), None) => self.begin(mode).await,
             (StatementKind::Control(Control::Savepoint(name)), None) => self.begin_savepoint(name, sql).await,
@@ -249,6 +261,33 @@ impl<'r> Session<'r> {
             }
         };
         single_value_response(column, i64::try_from(milliseconds).unwrap_or(i64::MAX))
+    }
+
+    /// Handles a statement from a client that does not know that its transaction was rolled back. Returns `None` if the
+    /// statement runs as usual.
+    fn handle_after_unseen_rollback(
+        &mut self,
+        kind: RequestKind,
+        statement: &StatementKind,
+    ) -> Option<Result<Served<SqlResponse>, Error>> {
+        match statement {
+            StatementKind::Control(control @ (Control::Begin(_) | Control::Commit | Control::Rollback)) => {
+                self.state.has_unseen_rollback = false;
+                // An error from ROLLBACK would hide the error that caused the rollback, e.g. in Drizzle.
+                (*control == Control::Rollback).then(|| Ok(success_response(0, None)))
+            }
+            // SAVEPOINT counts as a write, because it would begin a new transaction that RELEASE commits.
+            StatementKind::Control(Control::Savepoint(_))
+            | StatementKind::Insert
+            | StatementKind::UpdateOrDelete
+            | StatementKind::CreateTemp
+            | StatementKind::Other
+                if kind != RequestKind::Query =>
+            {
+                Some(Err(SqlError::with_code(SQLITE_ABORT, ROLLED_BACK_MESSAGE).into()))
+            }
+            _ => None,
+        }
     }
 
     /// Describes the first statement of `text` without running it. Inside a transaction, the description reflects the
@@ -495,6 +534,7 @@ impl<'r> Session<'r> {
         self.state.has_unsent_settings = false;
         // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
         self.state.set_transaction(served.response.token);
+        self.state.has_unseen_rollback = served.response.token.is_none() && !self.can_report_autocommit;
         served.try_map(|mut reply: TransactionReply| {
             reply.results.drain(..settings_count.min(reply.results.len()));
             if let Some(last) = reply.results.last_mut() {

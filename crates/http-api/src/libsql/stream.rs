@@ -89,10 +89,12 @@ impl StreamState {
 }
 
 impl<'r> HranaStream<'r> {
-    /// Resumes a stream from its state.
+    /// Resumes a stream of protocol version 1 or 2 from its state.
     pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState) -> Self {
+        let mut session = Session::resume(service, caller, state.session);
+        session.can_report_autocommit = false;
         Self {
-            session: Session::resume(service, caller, state.session),
+            session,
             stored_sql: state.stored_sql,
             values: ValueEncoding::Standard,
             expanded_sql_memory: Reservation::new(Share::Requests),
@@ -108,6 +110,11 @@ impl<'r> HranaStream<'r> {
         let state = baton.map_or_else(|| Some(StreamState::default()), StreamState::from_baton);
         let invalid = || HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned());
         Ok(Self::resume(service, caller, state.ok_or_else(invalid)?))
+    }
+
+    /// Switches to version 3 of the protocol, in which the client can check whether its transaction is still open.
+    pub fn use_version_3(&mut self) {
+        self.session.can_report_autocommit = true;
     }
 
     /// Makes the HTTP request safe to resend, if it has an idempotency key. The caller must call [`Self::finish`].
@@ -342,6 +349,7 @@ impl<'r> HranaStream<'r> {
     async fn run_atomic_block(&mut self, mut block: Vec<ClassifiedStatement>, results: &mut ResultWriter) {
         // The final ROLLBACK is not sent, because an atomic request rolls back by itself if a statement fails.
         block.pop();
+        self.session.state.has_unseen_rollback = false;
         let body = 1..block.len() - 1;
         let outcome = if block[body.clone()].iter().all(ClassifiedStatement::is_query) {
             // Read-only connections do not accept BEGIN or COMMIT, so report an empty result instead of running them.

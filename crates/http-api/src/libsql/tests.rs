@@ -15,6 +15,7 @@ use crate::tests::TestServer;
 
 mod drivers;
 mod resend;
+mod rollback;
 
 /// Sends requests on one stream and returns the response.
 async fn post_pipeline(server: &TestServer, baton: &Value, requests: Value) -> Value {
@@ -801,6 +802,7 @@ async fn transaction_control_follows_sqlite() {
         ("INSERT INTO t VALUES(1)", None),
         ("COMMIT these words", Some("SQL_INPUT_ERROR")),
         ("INSERT OR ROLLBACK INTO t VALUES(1)", Some("SQLITE_CONSTRAINT")),
+        ("ROLLBACK", None),
         ("CREATE TEMP TABLE copy(a)", Some("SQLITE_MISUSE")),
         ("BEGIN", None),
         ("CREATE TEMP TABLE copy(a)", None),
@@ -813,7 +815,7 @@ async fn transaction_control_follows_sqlite() {
     for ((sql, code), result) in steps.iter().zip(&results) {
         assert_eq!(result["code"].as_str(), *code, "{sql}: {result}");
     }
-    assert!(results[5]["message"].as_str().unwrap().contains("run BEGIN"));
+    assert!(results[6]["message"].as_str().unwrap().contains("run BEGIN"));
 }
 
 #[tokio::test]

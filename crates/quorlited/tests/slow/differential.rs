@@ -63,6 +63,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "only whether that step ran is compared",
     ),
     (
+        "In libSQL protocol versions 1 and 2, writes fail after an implicit rollback",
+        "the client then sends ROLLBACK (`Client::acknowledge_rollback`)",
+    ),
+    (
         "Foreign keys are enforced by default on libSQL streams",
         "the oracle starts with the front end's default",
     ),
@@ -188,6 +192,7 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
         let client = &mut clients[id];
         let node = generator.below(cluster.nodes.len());
         writeln!(history, "client {id} ({:?}, node {node}): {action:?}", client.front_end).unwrap();
+        let was_in_transaction = !oracle.is_autocommit(id);
         let mut expected = oracle.run(id, &action);
         let actual = client.run(&cluster.nodes[node], &action).await;
         client.front_end.clear_unreported_fields(&mut expected);
@@ -196,6 +201,9 @@ async fn compare_sessions(cluster: &TestCluster, seed: u64) {
             assert_eq!(is_autocommit, oracle.is_autocommit(id), "autocommit\n{history}");
         } else if oracle.is_autocommit(id) {
             client.forget_transaction();
+        }
+        if was_in_transaction && oracle.is_autocommit(id) {
+            client.acknowledge_rollback(&cluster.nodes[node], &actual).await;
         }
         consumers.assert_converged(&oracle, &history).await;
     }

@@ -83,6 +83,16 @@ impl Client {
         }
     }
 
+    /// Sends ROLLBACK if `response`, which has ended a transaction, is an error, and the front end rejects writes
+    /// until then.
+    pub async fn acknowledge_rollback(&mut self, node: &TestServer, response: &Response) {
+        let has_failed = matches!(response, Response::Results(all) if all.iter().any(|each| each.error.is_some()));
+        if has_failed && matches!(self.front_end, FrontEnd::Pipeline | FrontEnd::WebSocket) {
+            let rollback = json!({"type": "execute", "stmt": {"sql": "ROLLBACK"}});
+            assert_eq!(self.send_libsql(node, rollback).await.get("error"), None);
+        }
+    }
+
     pub fn forget_transaction(&mut self) {
         self.token = None;
     }
