@@ -246,7 +246,11 @@ impl<'r> HranaStream<'r> {
             StreamRequest::StoreSql(id, text) => self.stored_sql.insert(id, text)?,
             StreamRequest::CloseSql(id) => self.stored_sql.remove(id),
             StreamRequest::GetAutocommit => {
-                out.extend_from_slice(format!(",\"is_autocommit\":{}", self.is_autocommit()).as_bytes());
+                // Report the state in which the client will continue. Python's `libsql` closes the stream after a
+                // SAVEPOINT that begins a transaction, which rolls the transaction back. If the driver considered the
+                // transaction open, it would omit its own BEGIN, and each later write would be committed by itself.
+                let is_autocommit = self.is_autocommit() || self.is_closed_next;
+                out.extend_from_slice(format!(",\"is_autocommit\":{is_autocommit}").as_bytes());
             }
             StreamRequest::Close | StreamRequest::CloseStream => self.close().await,
         }

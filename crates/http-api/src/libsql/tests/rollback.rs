@@ -83,3 +83,15 @@ async fn version_3_continues_in_autocommit_mode_after_an_implicit_rollback() {
     assert_eq!(codes[2..], ["SQLITE_CONSTRAINT", "ok"]);
     assert_eq!(take_values(&server).await, "2");
 }
+
+#[tokio::test]
+async fn get_autocommit_reports_the_state_after_a_close_that_follows_it() {
+    let server = start_server().await;
+    let mut requests = vec![make_execute_request("SAVEPOINT s"), json!({ "type": "get_autocommit" })];
+    for is_autocommit in [false, true] {
+        let response = post_pipeline(&server, &Value::Null, json!(requests)).await;
+        assert_eq!(response["results"][0]["type"], "ok", "{response}");
+        assert_eq!(response["results"][1]["response"]["is_autocommit"], is_autocommit);
+        requests.push(json!({ "type": "close" }));
+    }
+}
