@@ -349,8 +349,8 @@ pub struct ForwardKey {
     /// The internal Raft node ID of the forwarding node, also called its incarnation.
     #[prost(fixed64, tag = "1")]
     pub incarnation: u64,
-    /// Random ID of the series of sequence numbers that this key belongs to. Each process has one series for forwarded
-    /// writes and one for queued writes.
+    /// Random ID of the series of sequence numbers that this key belongs to. Each process has its own series for
+    /// forwarded writes and for queued writes.
     #[prost(fixed64, tag = "2")]
     pub series_id: u64,
     /// Sequence number within the series, starting at 1.
@@ -360,6 +360,12 @@ pub struct ForwardKey {
     /// index, so this index gives replicas an upper bound on the age of the key.
     #[prost(uint64, tag = "4")]
     pub issued_at: u64,
+}
+
+impl ForwardKey {
+    /// Number of consecutive sequence numbers of a series that replicas remember. A write is rejected if a key of its
+    /// series that is higher by this much has already been applied.
+    pub const WINDOW_SIZE: u64 = 4096;
 }
 
 /// The outcome of a write request. The reply is identical on every replica, and is stored so that a retry with the same

@@ -19,6 +19,7 @@ pub mod changes;
 pub mod counters;
 mod dry_run;
 mod error;
+mod forward_keys;
 pub mod operation;
 pub mod queue;
 pub mod read;
@@ -32,12 +33,10 @@ pub mod transfer;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use protocol::entry::ClusterSettings;
-use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
 use store::member::{ClusterMember, Peer};
 use store::metrics::StoreMetrics;
@@ -47,6 +46,7 @@ use tokio::sync::mpsc;
 
 use crate::changes::CdcStatus;
 use crate::counters::{BackupStatus, ClusterSearchStatus, RequestMetrics, ServiceCounters, increment};
+use crate::forward_keys::KeyGenerator;
 use crate::queue::{QueueFlusher, QueuedRequest, WriteQueue};
 use crate::read::Reads;
 use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
@@ -386,39 +386,6 @@ pub(crate) struct Backend {
     /// generator. Using a separate generator therefore keeps a burst of forwarded writes from evicting the key of a
     /// queued batch.
     pub queue_keys: KeyGenerator,
-}
-
-/// Generates a series of unique idempotency keys.
-pub(crate) struct KeyGenerator {
-    /// A random number that distinguishes this series from all others on this node, including series from before a
-    /// restart.
-    series_id: u64,
-    sequence: AtomicU64,
-}
-
-impl KeyGenerator {
-    fn new(series_id: u64) -> Self {
-        Self {
-            series_id,
-            sequence: AtomicU64::new(0),
-        }
-    }
-
-    /// Returns a new key for a write sent by `node`.
-    pub fn next_key(&self, node: &Node) -> IdempotencyKey {
-        let key = ForwardKey {
-            incarnation: node.peer().id.0,
-            series_id: self.series_id,
-            sequence: self.sequence.fetch_add(1, Ordering::Relaxed) + 1,
-            // Record the commit index, not the applied index, as the index at which the key was issued. On a lagging
-            // node, the applied index would make the key look older than it is, and the store rejects keys that are too
-            // old.
-            issued_at: node.committed(),
-        };
-        IdempotencyKey {
-            origin: Some(KeyOrigin::Forward(key)),
-        }
-    }
 }
 
 /// A result, and the node that produced it.

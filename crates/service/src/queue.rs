@@ -516,7 +516,8 @@ async fn propose_batch(
             && let Ok(backend) = service.backend()
             && let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut)
         {
-            *key = Some(backend.queue_keys.next_key(&backend.node));
+            // Only one batch is pending at a time, so no other key can overtake this key.
+            *key = Some(backend.queue_keys.next_key(&backend.node).0);
         }
         if !service.is_leader() && service.leader().is_some() {
             increment(&service.counters().requests.queued_executions_not_leader);

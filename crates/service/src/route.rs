@@ -39,6 +39,7 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use crate::error::{Error, FailureKind};
+use crate::forward_keys::PendingKey;
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
 use crate::read::{self, ResultEncoder};
 use crate::sql::into_reply;
@@ -460,6 +461,8 @@ impl From<Error> for RouteError {
 struct RetryState<'s> {
     backend: &'s Backend,
     deadline: Instant,
+    /// Keeps the idempotency key that this node attached to the operation from expiring.
+    pending_key: Option<PendingKey<'s>>,
     /// The leader reported by the last node that rejected the operation.
     leader_hint: Option<Peer>,
     /// When to stop waiting for the leadership transfer that is in progress, if there is one.
@@ -483,6 +486,7 @@ impl<'s> RetryState<'s> {
         Self {
             backend,
             deadline,
+            pending_key: None,
             leader_hint: None,
             transfer_deadline: None,
             attempts: 0,
@@ -521,8 +525,9 @@ impl<'s> RetryState<'s> {
         leader: &Peer,
         forwarded: &mut ForwardedRequest,
     ) -> Result<Served<OperationResponse>, RouteError> {
-        if let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut) {
-            key.get_or_insert_with(|| self.backend.forward_keys.next_key(&self.backend.node));
+        if let Some(key @ None) = forwarded.operation.as_mut().and_then(Operation::key_mut) {
+            let (new_key, pending) = self.backend.forward_keys.next_key(&self.backend.node);
+            (*key, self.pending_key) = (Some(new_key), Some(pending));
         }
         let remaining = self.deadline.saturating_duration_since(Instant::now());
         forwarded.timeout_ms = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX).max(1);

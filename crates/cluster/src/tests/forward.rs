@@ -219,3 +219,69 @@ async fn write_fails_without_leader() {
     let node = super::TestNode::start("n1").await;
     assert_eq!(node.execute(CREATE_TABLE).await, Err(FailureKind::NoLeader.into()));
 }
+
+/// Delays the first request until `release` is notified.
+struct DelayingPeers {
+    client: PeerClient,
+    had_request: AtomicBool,
+    release: tokio::sync::Notify,
+}
+
+impl Peers for DelayingPeers {
+    fn forward<'a>(
+        &'a self,
+        leader: &'a Peer,
+        forwarded: &'a mut ForwardedRequest,
+        retries: u32,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
+        Box::pin(async move {
+            if !self.had_request.swap(true, Ordering::Relaxed) {
+                self.release.notified().await;
+            }
+            Peers::forward(&self.client, leader, forwarded, retries, deadline).await
+        })
+    }
+
+    fn describe<'a>(
+        &'a self,
+        address: &'a str,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
+        Peers::describe(&self.client, address, timeout)
+    }
+
+    fn counters(&self) -> PeerCounters {
+        Peers::counters(&self.client)
+    }
+
+    fn connections(&self) -> Vec<(String, usize)> {
+        Peers::connections(&self.client)
+    }
+}
+
+#[tokio::test]
+async fn write_is_applied_after_thousands_of_other_writes_overtake_it() {
+    let (leader, followers) = start_cluster(1).await;
+    leader.execute(CREATE_TABLE).await.unwrap();
+    let peers = Arc::new(DelayingPeers {
+        client: followers[0].client.clone(),
+        had_request: AtomicBool::new(false),
+        release: tokio::sync::Notify::new(),
+    });
+    let (service, caller) = (Service::new(test_options()), Caller::internal(TEST_TIMEOUT));
+    service.open(followers[0].node.clone(), peers.clone(), 77);
+    let insert = || service.execute(&caller, make_sql_request(INSERT_ROW));
+    let overtake = async {
+        wait_until(|| peers.had_request.load(Ordering::Relaxed)).await;
+        for _ in 0..42 {
+            futures_util::future::try_join_all((0..100).map(|_| insert()))
+                .await
+                .unwrap();
+        }
+        peers.release.notify_one();
+    };
+    let (overtaken, ()) = with_timeout(async { tokio::join!(insert(), overtake) }).await;
+    assert_eq!(overtaken.unwrap().response.error, None);
+    assert_eq!(leader.query_integer(COUNT_ROWS).await, 4201);
+}

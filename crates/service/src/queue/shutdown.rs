@@ -83,7 +83,7 @@ impl Service {
                 // leaves two thirds of the time to the writes behind it. The last write may use all of the time.
                 let time_max = deadline.saturating_duration_since(Instant::now()) / 2;
                 let request = ExpediteRequest {
-                    series_id: backend.queue_keys.series_id,
+                    series_id: backend.queue_keys.current_series_id(),
                     execution_time_max_us: u64::try_from(time_max.as_micros())
                         .ok()
                         .filter(|_| unfinished_count > 1),

@@ -10,7 +10,7 @@
 //! * A *client key* is chosen by a client. It is stored with its reply, by default for a day if the size limit allows.
 //! * A *forward key* is attached by a node that forwards a write to the leader, so that the node can retry if the
 //!   leader's response is lost. The key is a sequence number, stored as one bit in a sliding window. The reply is
-//!   cached only in memory. Each process generates two independently numbered series of forward keys, and each series
+//!   cached only in memory. Each process generates several independently numbered series of forward keys, and each series
 //!   has its own window.
 //!
 //! ```text
@@ -46,11 +46,11 @@ use sqlite::{StoredKey, StoredReply, StoredWindow};
 
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
-/// Number of sequence numbers that a sliding window of forward keys covers. Must exceed the number of forwarded writes
-/// that a node can have in flight.
-const WINDOW_SIZE: u64 = 4096;
-/// Maximum number of forward key windows. After each restart, a node uses up to two new windows, one for each series of
-/// forward keys.
+/// Number of sequence numbers that a sliding window of forward keys covers. The forwarding node keeps its pending
+/// writes inside the window.
+const WINDOW_SIZE: u64 = ForwardKey::WINDOW_SIZE;
+/// Maximum number of forward key windows. After each restart, a node uses a new window for each of its series of
+/// forward keys, typically two.
 const WINDOWS_MAX: usize = 1024;
 /// Maximum number of replies to forwarded writes that are cached in memory.
 const FORWARD_REPLIES_MAX: usize = 1024;
