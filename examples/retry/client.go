@@ -1,5 +1,5 @@
 // Retries writes across a failover. Each retry goes to the next node with the same idempotency key, so the write is
-// applied exactly once.
+// applied exactly once. See docs/connecting/retries.md for the complete contract.
 //
 // usage: go run client.go ROWS URL…     inserts ROWS rows into the table visits, one at a time
 package main
@@ -9,7 +9,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -32,9 +31,12 @@ func execute(nodes []string, statements ...any) error {
 	if err != nil {
 		return err
 	}
-	key := rand.Text()
+	key, attempt := rand.Text(), "first"
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
-		if reply, err := send(nodes[0], key, body); err == nil && reply.Code != "not_appended" && reply.Code != "outcome_unknown" {
+		reply, err := send(nodes[0], key, attempt, body)
+		if err != nil || reply.Code == "outcome_unknown" {
+			attempt = "resend"
+		} else if reply.Code != "not_appended" {
 			for _, result := range reply.Results {
 				if result.Error != "" {
 					return errors.New(result.Error)
@@ -53,27 +55,35 @@ func execute(nodes []string, statements ...any) error {
 	return errors.New("no node responded before the timeout")
 }
 
-// send returns an error if the write should be retried: the node is unreachable, disconnected, or has no leader.
-func send(node, key string, body []byte) (reply executeResponse, err error) {
+// send returns an error if the outcome is unknown, e.g. because the node is unreachable or has disconnected.
+func send(node, key, attempt string, body []byte) (reply executeResponse, err error) {
 	request, err := http.NewRequest("POST", node+"/db/execute", bytes.NewReader(body))
 	if err != nil {
 		return reply, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Idempotency-Key", key)
+	request.Header.Set("X-Quorlite-Attempt", attempt)
 	response, err := client.Do(request)
 	if err != nil {
 		return reply, err
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode == http.StatusServiceUnavailable {
-		return reply, fmt.Errorf("%s: %v", response.Status, err)
+	if err != nil {
+		return reply, err
 	}
-	if response.StatusCode != http.StatusOK {
+	switch response.StatusCode {
+	case http.StatusOK:
+		err = json.Unmarshal(text, &reply)
+		return reply, err
+	case http.StatusServiceUnavailable:
+		return executeResponse{Code: "not_appended"}, nil
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		return reply, errors.New(response.Status)
+	default:
 		return executeResponse{Error: string(text)}, nil
 	}
-	return reply, json.Unmarshal(text, &reply)
 }
 
 func main() {

@@ -1,27 +1,29 @@
 // Retries writes across a failover. Each retry goes to the next node with the same idempotency key, so the write is
-// applied exactly once.
+// applied exactly once. See docs/connecting/retries.md for the complete contract.
 //
 // usage: node client.mjs ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 import { randomUUID } from "node:crypto";
 
 /** Runs the statements exactly once and returns their results; throws if one fails. */
 async function execute(nodes, statements, timeoutMs = 30_000) {
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": randomUUID() };
+  const headers = { "Content-Type": "application/json", "Idempotency-Key": randomUUID(), "X-Quorlite-Attempt": "first" };
   const request = { method: "POST", headers, body: JSON.stringify(statements) };
   for (const deadline = Date.now() + timeoutMs; Date.now() < deadline; ) {
-    let reply = null;
+    let reply = { code: "outcome_unknown" };
     try {
       const response = await fetch(`${nodes[0]}/db/execute`, { ...request, signal: AbortSignal.timeout(10_000) });
       const text = await response.text();
-      reply = response.status === 503 ? null : response.ok ? JSON.parse(text) : { results: [], error: text };
+      if (response.status === 503) reply = { code: "not_appended" };
+      else if (![502, 504].includes(response.status)) reply = response.ok ? JSON.parse(text) : { results: [], error: text };
     } catch {
       // The node is unreachable, or the connection dropped. Try the next node.
     }
-    if (reply && !["not_appended", "outcome_unknown"].includes(reply.code)) {
+    if (!["not_appended", "outcome_unknown"].includes(reply.code)) {
       const failed = [reply, ...reply.results].find((part) => part.error);
       if (failed) throw new Error(failed.error);
       return reply.results;
     }
+    if (reply.code === "outcome_unknown") headers["X-Quorlite-Attempt"] = "resend";
     nodes.push(nodes.shift());
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

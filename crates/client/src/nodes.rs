@@ -40,8 +40,8 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// been evicted.
 const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
-const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
-     lost will not be retried; to enable retries, pass valid credentials for a user that has the status permission";
+const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, which is required to retry writes safely; a write whose \
+     response is lost will not be retried";
 
 /// The nodes of one cluster, each identified by its `HOST:PORT`, and an HTTP client to reach them.
 pub struct NodePool {
@@ -118,11 +118,24 @@ impl NodePool {
     }
 
     /// Returns a log index that the cluster has reached recently, to send with a new idempotency key. Returns `None` if
-    /// no recent index is known. The caller must then not rely on idempotency keys, because a server that reports no
-    /// index may not support these keys.
+    /// no recent index is known, e.g. because the user lacks the `status` permission.
     pub fn recent_log_index(&self) -> Option<u64> {
         let (index, fetched_at) = self.nodes.borrow().log_index?;
         (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)
+    }
+
+    /// Returns whether the servers are known to support idempotency keys, which rqlite ignores.
+    pub fn supports_idempotency_keys(&self) -> bool {
+        self.recent_log_index().is_some() || self.nodes.borrow().is_quorlite
+    }
+
+    /// Checks whether the current node runs Quorlite. `/version` requires no permission, and rqlite does not have it.
+    async fn check_is_quorlite(&self) -> bool {
+        let request = self.request(Method::GET, &self.url(&self.current_host(), "version"));
+        let Ok(response) = request.timeout(HEALTH_CHECK_TIMEOUT).send().await else {
+            return false;
+        };
+        response.bytes().await.is_ok_and(|body| body.starts_with(b"Quorlite "))
     }
 
     /// Fetches the cluster membership from the current node, and updates the pool. Returns the members, or `None` if
@@ -209,6 +222,9 @@ impl NodePool {
                 {
                     next_discovery = Instant::now() + DISCOVERY_INTERVAL;
                 }
+                if !self.supports_idempotency_keys() && self.check_is_quorlite().await {
+                    self.nodes.send_modify(|nodes| nodes.is_quorlite = true);
+                }
                 let report = self.discovery_log_messages(&members);
                 if last_report != report {
                     report.iter().for_each(|line| log(line));
@@ -233,9 +249,9 @@ impl NodePool {
         let ignored = urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme));
         let ignored =
             ignored.map(|url| format!("ignoring {url} because this client is configured to use only {scheme} URLs"));
-        let outcome = match self.recent_log_index() {
-            Some(_) => format!("known nodes: {}", self.hosts().join(", ")),
-            None => NO_LOG_INDEX_WARNING.to_owned(),
+        let outcome = match self.supports_idempotency_keys() {
+            true => format!("known nodes: {}", self.hosts().join(", ")),
+            false => NO_KEYS_WARNING.to_owned(),
         };
         ignored.chain([outcome]).collect()
     }
@@ -307,6 +323,8 @@ pub(crate) struct NodeList {
     voter_hosts: HashMap<String, String>,
     /// A log index that the cluster has reached, and when it was fetched.
     log_index: Option<(u64, Instant)>,
+    /// Whether a node has identified itself as Quorlite.
+    is_quorlite: bool,
     /// True once the first round of health checks and discovery has finished.
     is_initialized: bool,
 }
@@ -322,6 +340,7 @@ impl NodeList {
             current,
             voter_hosts: HashMap::new(),
             log_index: None,
+            is_quorlite: false,
             is_initialized: false,
         }
     }

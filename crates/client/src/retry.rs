@@ -85,6 +85,7 @@ pub struct Retry {
     timeout: Duration,
     first_failed_at: Option<Instant>,
     backoff: Backoff,
+    failed_attempts: u32,
     lost_attempts: u32,
     is_outcome_unknown: bool,
 }
@@ -98,6 +99,7 @@ impl Retry {
             timeout,
             first_failed_at: None,
             backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+            failed_attempts: 0,
             lost_attempts: 0,
             is_outcome_unknown: false,
         }
@@ -106,6 +108,7 @@ impl Retry {
     /// Records a failed attempt. Returns the delay before the next attempt, or `None` if a retry would be unsafe or
     /// would start after the timeout.
     pub fn next_delay(&mut self, failure: AttemptFailure) -> Option<Duration> {
+        self.failed_attempts = self.failed_attempts.saturating_add(1);
         self.is_outcome_unknown |= failure != AttemptFailure::NoEffect;
         let mut delay = self.backoff.next_delay();
         if failure == AttemptFailure::Lost {
@@ -119,6 +122,11 @@ impl Retry {
         };
         let elapsed = self.first_failed_at.get_or_insert_with(Instant::now).elapsed();
         (is_safe && elapsed + delay < self.timeout).then_some(delay)
+    }
+
+    /// Returns the number of attempts so far, which is also the number of the next attempt.
+    pub fn failed_attempts(&self) -> u32 {
+        self.failed_attempts
     }
 
     /// Returns whether a failed attempt may have changed data.

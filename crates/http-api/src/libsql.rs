@@ -11,6 +11,7 @@
 
 mod legacy;
 mod message;
+mod plan;
 mod results;
 pub mod socket;
 mod statement;
@@ -24,7 +25,7 @@ use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
 use hyper::StatusCode;
 use memory::OutputBuffer;
-use service::session::KeyedRequest;
+use service::session::AttemptError;
 use service::{Caller, Permission, ResponseBody};
 use tokio::sync::mpsc;
 
@@ -32,25 +33,35 @@ use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
+use crate::libsql::plan::plan_request;
 use crate::libsql::results::{ResultFormat, ResultWriter, ValueEncoding};
 use crate::libsql::stream::HranaStream;
-use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, incomplete_request_response, ok_response, protocol_error_response, read_keyed_body,
-};
+use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, serve_request};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
 #[cfg(test)]
 mod tests;
 
+/// Converts a function with the arguments of a [`transport::BodyHandler`] to the handler of a route.
+macro_rules! body_route {
+    ($handler:path) => {
+        |request| {
+            Box::pin(serve_request(request, |request, body, keyed| {
+                Box::pin($handler(request, body, keyed))
+            }))
+        }
+    };
+}
+
 /// The libSQL endpoints.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/v2/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(handle_pipeline(request))),
-    json_route("/v3/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(handle_pipeline(request))),
-    json_route("/v3/cursor", Exactly, POST, Permission::Query, |request| Box::pin(handle_cursor(request))),
-    json_route("/v1/execute", Exactly, POST, Permission::Query, |request| Box::pin(legacy::handle_execute(request))),
-    json_route("/v1/batch", Exactly, POST, Permission::Query, |request| Box::pin(legacy::handle_batch(request))),
+    json_route("/v2/pipeline", Exactly, POST, Permission::Query, body_route!(handle_pipeline)),
+    json_route("/v3/pipeline", Exactly, POST, Permission::Query, body_route!(handle_pipeline)),
+    json_route("/v3/cursor", Exactly, POST, Permission::Query, body_route!(handle_cursor)),
+    json_route("/v1/execute", Exactly, POST, Permission::Query, body_route!(legacy::handle_execute)),
+    json_route("/v1/batch", Exactly, POST, Permission::Query, body_route!(legacy::handle_batch)),
     plain_route("/version", Exactly, GET, Permission::Public, |_| Box::pin(async { legacy::version_response() })),
     plain_route("/v2", Exactly, GET, Permission::Public, |_| Box::pin(async { version_probe_response("2") })),
     plain_route("/v3", Exactly, GET, Permission::Public, |_| Box::pin(async { version_probe_response("3") })),
@@ -58,9 +69,13 @@ pub const ROUTES: &[ApiRoute] = &[
 ];
 
 /// The legacy `POST /` endpoint. Requests to `/` with other methods go to the web console.
-pub const ROOT_ROUTES: &[ApiRoute] = &[json_route("/", Exactly, POST, Permission::Query, |request| {
-    Box::pin(legacy::handle_statements(request))
-})];
+pub const ROOT_ROUTES: &[ApiRoute] = &[json_route(
+    "/",
+    Exactly,
+    POST,
+    Permission::Query,
+    body_route!(legacy::handle_statements),
+)];
 
 /// The content type of a cursor response, which has one JSON object per line.
 const CURSOR_CONTENT_TYPE: &str = "text/plain";
@@ -83,18 +98,16 @@ fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
 
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
 /// later requests.
-async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
-    let (body, keyed) = match read_keyed_body(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
-    let parsed = message::parse_message(&body).and_then(|message: PipelineBody<'_>| {
+async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+    let parsed = message::parse_message(body).and_then(|message: PipelineBody<'_>| {
         let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream.with_key(keyed), message.into_requests()?))
+        let requests = message.into_requests()?;
+        let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_requests(&requests));
+        Ok((stream.with_key(keyed), requests))
     });
     let (mut stream, requests) = match parsed {
         Ok(parsed) => parsed,
-        Err(protocol_error) => return protocol_error_response(&protocol_error),
+        Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
     stream.values = requested_value_encoding(request);
     if request.uri.path().starts_with("/v3") {
@@ -116,21 +129,15 @@ async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
         }
         out.push(b'}');
     }
-    if let Err(error) = stream.finish().await {
-        return incomplete_request_response(error);
-    }
+    stream.finish().await?;
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
     out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
-    ok_response(JSON_CONTENT_TYPE, out)
+    Ok(ok_response(JSON_CONTENT_TYPE, out))
 }
 
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
-async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
-    let (body, keyed) = match read_keyed_body(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
-    let parsed = message::parse_message(&body).and_then(|message: CursorBody<'_>| {
+async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+    let parsed = message::parse_message(body).and_then(|message: CursorBody<'_>| {
         let mut stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
         let mut steps = message.into_steps()?;
         let expanded = stream.expand_stored_sql(steps.iter_mut().map(|step| &mut step.statement.text));
@@ -139,25 +146,24 @@ async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
     });
     let (stream, steps) = match parsed {
         Ok(parsed) => parsed,
-        Err(error) => return protocol_error_response(&error),
+        Err(error) => return Ok(protocol_error_response(&error)),
     };
     let values = requested_value_encoding(request);
     if stream.is_unchanged_by(&steps) {
         let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
         return stream_cursor_response(state, caller, stream.into_state(), keyed, steps, values).await;
     }
+    let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_batch(&steps));
     let mut stream = stream.with_key(keyed);
     stream.use_version_3();
     let mut results = ResultWriter::new(ResultFormat::Cursor);
     results.values = values;
     stream.run_batch(steps, &mut results).await;
-    if let Err(error) = stream.finish().await {
-        return incomplete_request_response(error);
-    }
+    stream.finish().await?;
     let mut lines = cursor_first_line(&stream);
     lines.extend_from_slice(&results.json);
     lines.extend_from_slice(CURSOR_LAST_LINE);
-    ok_response(CURSOR_CONTENT_TYPE, lines)
+    Ok(ok_response(CURSOR_CONTENT_TYPE, lines))
 }
 
 /// The last line of a cursor response.
@@ -181,10 +187,10 @@ async fn stream_cursor_response(
     state: Arc<ApiState>,
     caller: Caller,
     stream: stream::StreamState,
-    keyed: Option<Box<KeyedRequest>>,
+    keyed: Keyed,
     steps: Vec<BatchStep>,
     values: ValueEncoding,
-) -> ApiResponse {
+) -> Result<ApiResponse, AttemptError> {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
     results.values = values;
@@ -199,7 +205,7 @@ async fn stream_cursor_response(
     let first = tokio::select! {
         biased;
         (finished, body) = &mut work => {
-            return finished.map_or_else(incomplete_request_response, |()| ok_response(CURSOR_CONTENT_TYPE, body));
+            return finished.map(|()| ok_response(CURSOR_CONTENT_TYPE, body));
         }
         first = chunks.recv() => first,
     };
@@ -211,8 +217,8 @@ async fn stream_cursor_response(
         sender.send(Ok(rest.take())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
-    ApiResponse {
+    Ok(ApiResponse {
         payload: ResponseBody::Stream(Box::pin(iter(first).chain(rest))).into(),
         ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
-    }
+    })
 }

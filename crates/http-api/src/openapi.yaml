@@ -43,6 +43,8 @@ paths:
         - $ref: "#/components/parameters/noleader"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
+        - $ref: "#/components/parameters/attempt"
+        - $ref: "#/components/parameters/attempt_number"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses:
         "200": { $ref: "#/components/responses/Results" }
@@ -56,6 +58,7 @@ paths:
         "422": { $ref: "#/components/responses/Results" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "504": { $ref: "#/components/responses/OutcomeUnknown" }
   /db/query:
     get:
       tags: [data]
@@ -318,6 +321,8 @@ paths:
         - $ref: "#/components/parameters/session"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
+        - $ref: "#/components/parameters/attempt"
+        - $ref: "#/components/parameters/attempt_number"
       requestBody: { $ref: "#/components/requestBodies/StatementsJson" }
       responses:
         "200": { $ref: "#/components/responses/Results" }
@@ -330,6 +335,7 @@ paths:
         "422": { $ref: "#/components/responses/Results" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "504": { $ref: "#/components/responses/OutcomeUnknown" }
   /db/sql:
     get:
       tags: [diagnostics]
@@ -960,6 +966,11 @@ paths:
       summary: Run requests on a stream (protocol version 2)
       operationId: pipelineV2
       parameters: [{ $ref: "#/components/parameters/exact_values" }]
+      parameters: &retry
+        - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/key_since"
+        - $ref: "#/components/parameters/attempt"
+        - $ref: "#/components/parameters/attempt_number"
       requestBody: &pipeline
         required: true
         content:
@@ -973,13 +984,17 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "413": { $ref: "#/components/responses/Text" }
+        "422": { $ref: "#/components/responses/HranaError" }
+        "502": { $ref: "#/components/responses/HranaError" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "504": { $ref: "#/components/responses/OutcomeUnknown" }
   /v3/pipeline:
     post:
       tags: [libsql]
       summary: Run requests on a stream (protocol version 3)
       operationId: pipelineV3
       parameters: [{ $ref: "#/components/parameters/exact_values" }]
+      parameters: *retry
       requestBody: *pipeline
       responses: *pipelined
   /v3/cursor:
@@ -988,6 +1003,7 @@ paths:
       summary: Run a batch and stream its results
       operationId: cursor
       parameters: [{ $ref: "#/components/parameters/exact_values" }]
+      parameters: *retry
       requestBody:
         required: true
         content:
@@ -1001,12 +1017,16 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "413": { $ref: "#/components/responses/Text" }
+        "422": { $ref: "#/components/responses/HranaError" }
+        "502": { $ref: "#/components/responses/HranaError" }
         "503": { $ref: "#/components/responses/RetryLater" }
+        "504": { $ref: "#/components/responses/OutcomeUnknown" }
   /v1/execute:
     post:
       tags: [libsql]
       summary: Execute a statement (protocol version 1)
       operationId: executeV1
+      parameters: *retry
       requestBody: &old
         required: true
         content:
@@ -1017,6 +1037,7 @@ paths:
       tags: [libsql]
       summary: Execute a batch (protocol version 1)
       operationId: batchV1
+      parameters: *retry
       requestBody: *old
       responses: *pipelined
   /version:
@@ -1079,6 +1100,8 @@ components:
     transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
     session: { name: X-Quorlite-Session, in: header, description: "`new` to start a session, or the value of this header in the session's previous response.", schema: { type: string, pattern: "^[A-Za-z0-9_-]+$" } }
     idempotency_key: { name: Idempotency-Key, in: header, schema: { type: string, pattern: "^[!-~]{1,255}$" } }
+    attempt: { name: X-Quorlite-Attempt, in: header, description: Whether an earlier attempt with the same idempotency key may have taken effect., schema: { type: string, enum: [first, resend, resolve] } }
+    attempt_number: { name: X-Quorlite-Attempt-Number, in: header, description: The number of earlier attempts with the same idempotency key., schema: { type: integer, minimum: 0, maximum: 4294967295 } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
   requestBodies:
     Statements:
@@ -1114,6 +1137,11 @@ components:
       content:
         application/json: { schema: { $ref: "#/components/schemas/Results" } }
     BadRequest: { description: "The request is invalid. The body is a one-line message, or empty if the request is not valid HTTP." }
+    OutcomeUnknown:
+      description: The cluster is unavailable, and an attempt of this request may have taken effect. Resend the request with the same idempotency key.
+      content:
+        application/json: { schema: { type: object } }
+        text/plain: { schema: { type: string } }
     RetryLater:
       description: The request was not executed and is safe to retry.
       headers:
@@ -1170,7 +1198,7 @@ components:
       oneOf:
         - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full.", "x-write-applied": "No", "x-retry": "Yes"}
         - {"enum": ["outcome_unknown"], "x-status": 200, "description": "The write may have been appended to the Raft log, but its commit was not confirmed, for example because of a timeout or a leader failure.", "x-write-applied": "Unknown", "x-retry": "Only with the same idempotency key. For a transaction, send the commit again."}
-        - {"enum": ["unknown"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
+        - {"enum": ["key_expired"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The request was executed, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes, unless a statement failed", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}

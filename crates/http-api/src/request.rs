@@ -573,12 +573,16 @@ static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency
 /// The header with the latest log index that the client had seen before its first attempt to send the write.
 static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
-/// The header with the idempotency key that `quorlite proxy` generates for a request that has none.
+/// Replaces [`IDEMPOTENCY_KEY_HEADER`] if the write must be canceled when the client disconnects. `quorlite proxy` uses
+/// this header for a request that has no key.
 static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
 
-/// The header in which `quorlite proxy` reports which [`Attempt`] this is, e.g. `first` or `resend`. If the header is
-/// present, the proxy resends the request after a failure.
+/// The header in which the client reports which [`Attempt`] this is, e.g. `first` or `resend`. If the header is
+/// present, the client resends the request after a failure.
 pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
+
+/// The header with the number of earlier attempts of the request.
+static ATTEMPT_NUMBER_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt-number");
 
 /// Maximum length of an idempotency key.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
@@ -595,6 +599,8 @@ const INVALID_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since must be a log index, a
 /// and, if known, when the client first sent the write. That lets a node detect a retry that is older than the keys it
 /// still retains.
 ///
+/// Each `user` has separate keys.
+///
 /// The client can state when it first sent the write as a log index in `X-Quorlite-Key-Since`, or by using a version 7
 /// UUID or a ULID as the key. Both key formats start with a 48-bit Unix timestamp in milliseconds.
 ///
@@ -603,6 +609,7 @@ const INVALID_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since must be a log index, a
 /// Returns an error response if either header is invalid.
 pub fn parse_idempotency_key(
     headers: &HeaderMap,
+    user: Option<&str>,
     body_hash: impl FnOnce() -> u64,
 ) -> Result<Option<IdempotencyKey>, Box<ApiResponse>> {
     let reject = |text: &str| Err(Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text)));
@@ -627,7 +634,8 @@ pub fn parse_idempotency_key(
         return reject(INVALID_SINCE_MESSAGE);
     };
     let origin = KeyOrigin::Client(ClientKey {
-        key: key.to_owned(),
+        // A key contains no space, so two users cannot produce the same text.
+        key: user.map_or_else(|| key.to_owned(), |user| format!("user {user} {key}")),
         body_hash: body_hash(),
         since_index,
         sent_us: key_timestamp_ms(key).map_or(0, |ms| ms as i64 * 1000),
@@ -637,16 +645,40 @@ pub fn parse_idempotency_key(
     Ok(Some(IdempotencyKey { origin: Some(origin) }))
 }
 
-/// Creates the state for one attempt to run a request with the idempotency key `key`. The request is treated as a
-/// possible resend, unless the proxy generated the key and marked the attempt as `first` or `resolve` in
-/// [`ATTEMPT_HEADER`].
-pub fn start_keyed_request(headers: &HeaderMap, key: ClientKey) -> Box<KeyedRequest> {
-    let attempt = match headers.get(&ATTEMPT_HEADER).map(|value| value.as_bytes()) {
-        Some(b"first") if key.is_from_proxy => Attempt::First,
-        Some(b"resolve") if key.is_from_proxy => Attempt::Resolve,
-        _ => Attempt::Resend,
+/// Creates the state for one attempt to run a request. Returns `None` if the request has no idempotency key.
+///
+/// # Errors
+///
+/// Returns an error response if [`ATTEMPT_HEADER`] or [`ATTEMPT_NUMBER_HEADER`] is invalid.
+pub fn start_keyed_request(
+    headers: &HeaderMap,
+    key: Option<IdempotencyKey>,
+) -> Result<Option<Box<KeyedRequest>>, Box<ApiResponse>> {
+    let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin) else {
+        return Ok(None);
     };
-    KeyedRequest::new(key, attempt)
+    let reject = |text: &str| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text));
+    let attempt =
+        parse_attempt(headers).ok_or_else(|| reject("X-Quorlite-Attempt must be first, resend or resolve"))?;
+    let number = headers.get(&ATTEMPT_NUMBER_HEADER);
+    let number = number.map_or(Some(0), |value| value.to_str().ok()?.parse().ok());
+    let number = number.ok_or_else(|| reject("X-Quorlite-Attempt-Number must be the number of earlier attempts"))?;
+    Ok(Some(KeyedRequest::new(key, attempt, number)))
+}
+
+/// Returns whether the client has marked the request as one whose earlier attempt may have taken effect.
+pub fn is_resend(headers: &HeaderMap) -> bool {
+    matches!(parse_attempt(headers), Some(Attempt::Resend | Attempt::Resolve))
+}
+
+/// Parses [`ATTEMPT_HEADER`]. Returns `None` if its value is invalid.
+fn parse_attempt(headers: &HeaderMap) -> Option<Attempt> {
+    match headers.get(&ATTEMPT_HEADER).map(|value| value.as_bytes()) {
+        None | Some(b"first") => Some(Attempt::First),
+        Some(b"resend") => Some(Attempt::Resend),
+        Some(b"resolve") => Some(Attempt::Resolve),
+        Some(_) => None,
+    }
 }
 
 /// Returns the Unix timestamp in milliseconds that is embedded in `key`, if `key` is a version 7 UUID or a ULID.

@@ -218,6 +218,15 @@ pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Op
     )
 }
 
+/// Adjusts the response to a resent request. Status 503 would promise that the request had no effect, but an earlier
+/// attempt may have had one, so status 504 replaces it.
+pub fn for_resend(mut response: ApiResponse) -> ApiResponse {
+    if response.status == StatusCode::SERVICE_UNAVAILABLE {
+        response.status = StatusCode::GATEWAY_TIMEOUT;
+    }
+    response
+}
+
 /// Builds the response for a write that the state machine rejected as a whole.
 pub fn rejected_write_response(style: ResponseStyle, failure: &RequestFailure) -> ApiResponse {
     let tail = ResponseTail {
@@ -227,7 +236,7 @@ pub fn rejected_write_response(style: ResponseStyle, failure: &RequestFailure) -
         ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);
-    if failure.code == service::KEY_REUSED {
+    if failure.code == protocol::request::KEY_REUSED {
         response.status = StatusCode::UNPROCESSABLE_ENTITY;
     }
     response

@@ -263,8 +263,8 @@ impl Body for ResponseBody {
 }
 
 /// The request headers that an allowed origin may send.
-const CORS_REQUEST_HEADERS: &str =
-    "Content-Type, Authorization, Idempotency-Key, X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction";
+const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key, X-Quorlite-Attempt, X-Quorlite-Attempt-Number, \
+     X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction";
 
 /// The response headers that scripts from an allowed origin may read.
 const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Session, X-Quorlite-Transaction";
@@ -278,12 +278,16 @@ fn handle_request(
 ) -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
     let state = Arc::clone(state);
     let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
+    let finish_response: fn(ApiResponse) -> ApiResponse = match request::is_resend(request.headers()) {
+        true => response::for_resend,
+        false => std::convert::identity,
+    };
     let Some(busy) = connection_state.begin_request() else {
         let rejection = response::retry_later(
             "this idle connection is being closed to free a slot for another client; retry the request on a new \
                  connection",
         );
-        let response = into_http_response(&state, rejection, allow_origin);
+        let response = into_http_response(&state, finish_response(rejection), allow_origin);
         return Box::pin(async move { Ok(response.map(|payload| ResponseBody::new(payload, None))) });
     };
     // The console shows its own login prompt when the user does not have a permission, so omit the `WWW-Authenticate`
@@ -304,6 +308,7 @@ fn handle_request(
     }
     Box::pin(async move {
         let response = route::dispatch(Arc::clone(&state), request, client).await;
+        let response = finish_response(response);
         let mut response = into_http_response(&state, response, allow_origin);
         if is_preflight {
             // Only a CORS preflight response lists all allowed request headers. Other responses use the same shorter

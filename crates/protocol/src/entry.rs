@@ -255,10 +255,6 @@ pub struct AbortTransaction {
     /// The idempotency key of the transaction's COMMIT.
     #[prost(message, optional, tag = "1")]
     pub key: Option<IdempotencyKey>,
-    /// A custom error message for the abort. If not empty, it replaces the message in the reply that is stored for the
-    /// idempotency key. Any later entry with the same key receives that reply.
-    #[prost(string, tag = "2")]
-    pub note: String,
 }
 
 /// The empty payload of [`CommandAction::Verify`], which starts a consistency check.

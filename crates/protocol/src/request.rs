@@ -14,6 +14,15 @@ use crate::error::SqlError;
 /// Error code for a write that was executed, but whose results are not available.
 pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
 
+/// Error code for a retried write whose idempotency key may have expired. An earlier attempt may have taken effect.
+pub const KEY_EXPIRED: &str = "key_expired";
+
+/// Error code for a write whose idempotency key was already used with a different request.
+pub const KEY_REUSED: &str = "key_reused";
+
+/// Error code for a write or transaction whose idempotency key was first used by an abort entry.
+pub const ABORTED_CODE: &str = "transaction_aborted";
+
 /// The reason for [`WriteReply::without_results`] if a node cannot send the results.
 pub const RESULTS_EXCEED_MEMORY: &str = "its results need more memory than this node has left";
 
@@ -315,7 +324,8 @@ pub enum KeyOrigin {
 /// the key.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ClientKey {
-    /// The header's value.
+    /// The header's value. If the client is authenticated, its user name comes first, so that each user has separate
+    /// keys.
     #[prost(string, tag = "1")]
     pub key: String,
     /// XXH3 hash of the request body. Reusing the key with a different body is rejected.
@@ -340,6 +350,10 @@ pub struct ClientKey {
     /// retry with it, so the write is canceled if the client disconnects.
     #[prost(bool, tag = "7")]
     pub is_from_proxy: bool,
+    /// Identifies the transaction, if each attempt of the request runs its own transaction and commits it with this
+    /// key; otherwise 0. An attempt can then distinguish its own COMMIT from the COMMIT of another attempt.
+    #[prost(fixed64, tag = "8")]
+    pub attempt_id: u64,
 }
 
 /// The idempotency key that a node generates when it forwards a write to the leader, so that the node can safely resend
@@ -375,13 +389,33 @@ pub struct WriteReply {
     /// One result per statement, in order. Empty statements have no result.
     #[prost(message, repeated, tag = "1")]
     pub outcomes: Vec<StatementResult>,
-    /// A request-level failure. If set, the request had no effect, with two exceptions: the code `reply_not_kept` means
-    /// that the request was executed, and `outcome_unknown` means that it may have been applied.
+    /// A request-level failure. Use [`Self::outcome`] to find out whether the request was executed.
     #[prost(message, optional, tag = "2")]
     pub error: Option<RequestFailure>,
     /// The log index at which the request was applied; 0 if it never reached the log.
     #[prost(uint64, tag = "3")]
     pub index: u64,
+    /// In a stored reply, the [`ClientKey::attempt_id`] of the entry that produced the reply; otherwise 0.
+    #[prost(fixed64, tag = "4")]
+    pub attempt_id: u64,
+}
+
+/// What a [`WriteReply`] reports about the execution of its request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplyOutcome {
+    /// The reply has the request's results, or the error that rolled the request back.
+    Complete,
+    /// The request was executed, and the reply has only a [`ResultSummary`].
+    Summarized,
+    /// The idempotency key was used, but its reply has been evicted. The request may have succeeded, failed or been
+    /// aborted.
+    Evicted,
+    /// An abort entry used the idempotency key first, so no attempt of the request takes effect.
+    Aborted,
+    /// The request was not executed, but an earlier attempt may have used its idempotency key, which has since expired.
+    KeyExpired,
+    /// The request was not executed, because a different request has used its idempotency key.
+    KeyReused,
 }
 
 impl WriteReply {
@@ -394,7 +428,7 @@ impl WriteReply {
                 code: code.into(),
                 ..RequestFailure::default()
             }),
-            index: 0,
+            ..Self::default()
         }
     }
 
@@ -441,11 +475,19 @@ impl WriteReply {
         }
     }
 
-    /// Returns whether the request's idempotency key is marked as used, but nothing is known about the outcome. The
-    /// request may have succeeded, failed or been aborted.
-    pub fn is_outcome_lost(&self) -> bool {
-        let is_lost = |failure: &RequestFailure| failure.code == REPLY_NOT_KEPT && failure.summary.is_none();
-        self.error.as_ref().is_some_and(is_lost)
+    /// Returns what this reply reports about the execution of its request.
+    pub fn outcome(&self) -> ReplyOutcome {
+        let Some(failure) = &self.error else {
+            return ReplyOutcome::Complete;
+        };
+        match failure.code.as_str() {
+            REPLY_NOT_KEPT if failure.summary.is_some() => ReplyOutcome::Summarized,
+            REPLY_NOT_KEPT => ReplyOutcome::Evicted,
+            ABORTED_CODE => ReplyOutcome::Aborted,
+            KEY_EXPIRED => ReplyOutcome::KeyExpired,
+            KEY_REUSED => ReplyOutcome::KeyReused,
+            _ => ReplyOutcome::Complete,
+        }
     }
 }
 

@@ -71,8 +71,7 @@ pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
         };
         let serving = async {
             // Accept no connections until the first round of health checks and discovery has finished. Discovery
-            // fetches the log index that the proxy sends with each idempotency key, and without that index, writes
-            // cannot be retried safely.
+            // finds out whether the servers support idempotency keys, without which writes cannot be retried safely.
             nodes.wait_until_initialized().await;
             let (address, hosts) = (listener.client_address()?, settings.endpoints.hosts.join(", "));
             log(&format!("listening on {address}, configured nodes: {hosts}"));

@@ -15,12 +15,6 @@ mod tests;
 /// Error code for a write that may or may not have taken effect.
 pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 
-/// Error code for a retried write whose idempotency key may have expired. An earlier attempt may have taken effect.
-pub const KEY_EXPIRED: &str = "unknown";
-
-/// Error code for a write whose idempotency key was already used with a different request.
-pub const KEY_REUSED: &str = "key_reused";
-
 /// Error code for a write that definitely did not take effect.
 pub const NOT_APPENDED: &str = "not_appended";
 
@@ -148,17 +142,6 @@ impl Error {
                 | FailureKind::WriteTooExpensive
                 | FailureKind::WriteExceedsMemoryLimit
         )
-    }
-
-    /// Combines `self`, the error of a retry, with `unknown`, the error of an earlier attempt that had an unknown
-    /// outcome. The combined outcome is always unknown, because the earlier attempt may have taken effect.
-    pub(crate) fn after_unknown_outcome(self, unknown: &Self) -> Self {
-        match self.outcome() {
-            WriteOutcome::Unknown => self,
-            WriteOutcome::NotAppended | WriteOutcome::Rejected => {
-                Self::new(FailureKind::Unknown, format!("{unknown}; retry failed: {self}"))
-            }
-        }
     }
 }
 

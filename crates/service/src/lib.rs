@@ -13,6 +13,7 @@
 //!
 //! * Only [`route`] decides whether an operation runs locally or on the leader, and whether it is retried after a
 //!   leader change. Queued writes and load chunks add their own retry loops on top of it.
+//! * Only `outcome` decides whether a write took effect after an attempt with an unknown outcome (invariant D9).
 //! * Memory use depends on chunk and row sizes, not on result size (invariant D12).
 
 pub mod changes;
@@ -21,6 +22,7 @@ mod dry_run;
 mod error;
 mod forward_keys;
 pub mod operation;
+mod outcome;
 pub mod queue;
 pub mod read;
 pub mod route;
@@ -53,7 +55,7 @@ use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Transactions;
 use crate::transfer::LogArchiveReader;
 
-pub use crate::error::{Error, FailureKind, KEY_EXPIRED, KEY_REUSED, NOT_APPENDED, OUTCOME_UNKNOWN};
+pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
 pub use crate::transfer::{BootUpload, LoadUpload};

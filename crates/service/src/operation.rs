@@ -31,7 +31,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "Operation",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 20, 30, 40"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40"
     )]
     pub operation: Option<Operation>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -108,10 +108,7 @@ pub enum Operation {
     /// leader if it is not the leader itself.
     #[prost(message, tag = "19")]
     Commit(entry::TransactionCommit),
-    /// Aborts a transaction unless it has already committed, and returns its outcome.
-    #[prost(message, tag = "20")]
-    Abort(AbortTransaction),
-    /// Returns the stored reply of a write whose outcome is unknown, or makes sure that the write never takes effect.
+    /// Returns the stored reply of a write or COMMIT whose outcome is unknown, or makes sure that it never takes effect.
     #[prost(message, tag = "30")]
     Resolve(AbortTransaction),
     /// Gives priority to the queued writes of a node that is shutting down.
@@ -187,9 +184,6 @@ pub struct SqlRequest {
     /// the cluster-wide settings and counters.
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
-    /// Whether an [`Operation::Request`] goes through the log even if it only reads, so that its reply is stored.
-    #[prost(bool, tag = "13")]
-    pub must_log: bool,
     /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
     #[prost(fixed64, tag = "20")]
     pub client_id: u64,
@@ -337,7 +331,7 @@ impl Operation {
             Self::Execute(_) | Self::Query(_) | Self::Request(_) => {
                 unreachable!("SQL operations are handled by the `sql` module and never reach Operation::run")
             }
-            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => {
+            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) => {
                 unreachable!(
                     "transaction operations are handled by the `transaction` module and never reach Operation::run"
                 )
@@ -392,7 +386,7 @@ impl Operation {
             Self::Begin(begin) => begin.required_permission(),
             Self::Transact(statements) => statements.token.required_permission(),
             Self::End(end) => end.token.required_permission(),
-            Self::Commit(_) | Self::Abort(_) => Permission::Request,
+            Self::Commit(_) => Permission::Request,
         }
     }
 
@@ -416,8 +410,7 @@ impl Operation {
             | Self::End(_)
             | Self::Commit(_)
             | Self::Resolve(_)
-            | Self::Expedite(_)
-            | Self::Abort(_) => {
+            | Self::Expedite(_) => {
                 return None;
             }
         })
@@ -436,7 +429,7 @@ impl Operation {
             Self::Verify(_) => "verify",
             Self::Expedite(_) => "expedite",
             Self::ChangeSettings(_) => "change settings",
-            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => "transaction",
+            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) => "transaction",
         };
         Error::new(FailureKind::Unauthorized, format!("remote {name} not authorized"))
     }
@@ -466,8 +459,7 @@ impl Operation {
             | Self::Verify(_)
             | Self::Expedite(_)
             | Self::ChangeSettings(_)
-            | Self::Commit(_)
-            | Self::Abort(_) => RunsOn::Leader,
+            | Self::Commit(_) => RunsOn::Leader,
         }
     }
 
@@ -475,7 +467,7 @@ impl Operation {
     pub(crate) fn is_transaction(&self) -> bool {
         matches!(
             self,
-            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_)
+            Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_)
         )
     }
 
@@ -524,8 +516,7 @@ impl Operation {
             | Self::Begin(_)
             | Self::Transact(_)
             | Self::End(_)
-            | Self::Commit(_)
-            | Self::Abort(_) => None,
+            | Self::Commit(_) => None,
         }
     }
 
@@ -539,9 +530,8 @@ impl Operation {
             Self::Execute(sql) | Self::Request(sql) => has_key(&sql.key),
             Self::Load(load) => has_key(&load.key),
             Self::StepDown(_) | Self::Transact(_) | Self::End(_) => false,
-            // A duplicate BEGIN only leaves an unused transaction that times out. `Commit` and `Abort` carry an
-            // idempotency key.
-            Self::Begin(_) | Self::Commit(_) | Self::Abort(_) => true,
+            // A duplicate BEGIN only leaves an unused transaction that times out. `Commit` carries an idempotency key.
+            Self::Begin(_) | Self::Commit(_) => true,
             Self::Query(_)
             | Self::Remove(_)
             | Self::Backup(_)

@@ -27,7 +27,7 @@ use std::time::{Duration, SystemTime};
 use auth::CallerIdentity;
 use common::Backoff;
 use memory::Reservation;
-use protocol::request::{OutcomeKind, Statement, WriteReply};
+use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use protocol::rows::RowEncoder;
 use sql_syntax::{begins_with, contains_word};
 use store::error::WriteOutcome;
@@ -38,6 +38,7 @@ use tracing::{debug, error, warn};
 use crate::counters::{ServiceCounters, add, increment};
 use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::operation::{ForwardedRequest, Operation, SqlRequest};
+use crate::outcome::{EarlierAttempts, Outcome};
 use crate::{Caller, Service, ServiceInner, sql};
 
 mod shutdown;
@@ -455,7 +456,7 @@ async fn retry_while_discarded(
             }
             // Give up: the request was canceled, is too large, has already crashed two server processes, or has no
             // retries left.
-            _ => return to_failed_result(&error, NOT_APPENDED),
+            _ => return to_failed_result(&error),
         };
         record_retry(service, &error);
         tokio::time::sleep(backoff.next_delay()).await;
@@ -504,15 +505,11 @@ async fn propose_batch(
         ..SqlRequest::default()
     };
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
-    // The error from the first attempt that had an unknown outcome, if there was such an attempt.
-    let mut unknown_outcome_error: Option<Error> = None;
-    // The error with which the leader discarded an attempt. Set only if an earlier attempt had an unknown outcome, in
-    // which case this node calls `resolve_write` to make sure that the earlier attempt cannot take effect later.
-    let mut abort_cause: Option<Error> = None;
+    let mut earlier = EarlierAttempts::default();
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
         // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
-        if unknown_outcome_error.is_none()
+        if earlier.lost().is_none()
             && let Ok(backend) = service.backend()
             && let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut)
         {
@@ -523,45 +520,42 @@ async fn propose_batch(
             increment(&service.counters().requests.queued_executions_not_leader);
         }
         let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
-        let mut reply = attempt.and_then(|served| sql::into_reply(served.response));
-        // An earlier attempt to resolve the outcome may have aborted the batch without this node learning of it.
-        if abort_cause.is_some() && reply.as_ref().is_ok_and(WriteReply::is_outcome_lost) {
-            let error = Error::new(FailureKind::Unknown, sql::AMBIGUOUS_KEY_MESSAGE);
-            return Ok(to_failed_result(&error, OUTCOME_UNKNOWN));
-        }
-        if let Some(cause) = abort_cause
-            .as_ref()
-            .filter(|_| reply.as_ref().is_ok_and(sql::is_aborted))
-        {
-            reply = Err(cause.clone());
-        }
-        if let (Err(error), Some(Operation::Execute(sql))) = (&reply, &mut forwarded.operation)
-            && (error.is_discarded_write() || error.kind() == FailureKind::TooLarge)
-        {
-            let error = error.clone();
-            abort_cause = unknown_outcome_error.as_ref().map(|_| error.clone());
-            let earlier_reply = match sql.key.clone().filter(|_| abort_cause.is_some()) {
-                Some(key) => service.resolve_write(&caller, key).await.transpose(),
-                None => None,
-            };
-            reply = earlier_reply.ok_or_else(|| DiscardedStatements {
-                error,
-                statements: mem::take(&mut sql.statements),
-            })?;
-        }
-        let error = match reply.and_then(reply_to_batch_result) {
-            Ok(result) => return Ok(result),
+        let error = match attempt.and_then(|served| sql::into_reply(served.response)) {
+            Ok(reply) => return Ok(reply_to_batch_result(reply)),
             Err(error) => error,
         };
+        if let Some(Operation::Execute(sql)) = &mut forwarded.operation
+            && (error.is_discarded_write() || error.kind() == FailureKind::TooLarge)
+        {
+            // The statements may be proposed again with a new key, so an earlier attempt must never take effect.
+            if let Some(key) = sql.key.take().filter(|_| earlier.lost().is_some())
+                && let Some(result) = resolve_batch(service, &caller, key).await
+            {
+                return Ok(result);
+            }
+            let statements = mem::take(&mut sql.statements);
+            return Err(DiscardedStatements { error, statements });
+        }
         if error.outcome() == WriteOutcome::Rejected {
-            return Ok(match &unknown_outcome_error {
-                Some(unknown) => to_failed_result(&error.after_unknown_outcome(unknown), OUTCOME_UNKNOWN),
-                None => to_failed_result(&error, NOT_APPENDED),
-            });
+            return Ok(to_failed_result(&earlier.final_error(error)));
         }
         record_retry(service, &error);
-        if error.outcome() == WriteOutcome::Unknown {
-            unknown_outcome_error.get_or_insert(error);
+        earlier.record(error);
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Returns the result of the batch with `key`, or `None` if the batch had no effect and never will.
+async fn resolve_batch(service: &Service, caller: &Caller, key: IdempotencyKey) -> Option<QueueResult> {
+    loop {
+        match service.resolve_write(caller, key.clone()).await {
+            Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply)),
+            Ok(Outcome::NoEffect) => return None,
+            Err(error) if error.outcome() != WriteOutcome::Rejected => record_retry(service, &error),
+            Ok(Outcome::Undeterminable(_)) | Err(_) => {
+                let text = "the leader can no longer determine whether the write was applied or discarded";
+                return Some(to_failed_result(&Error::new(FailureKind::Unknown, text)));
+            }
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
@@ -581,7 +575,11 @@ fn record_retry(service: &Service, error: &Error) {
     warn!(%error, "could not append queued writes to the Raft log; retrying");
 }
 
-fn to_failed_result(error: &Error, code: &str) -> QueueResult {
+fn to_failed_result(error: &Error) -> QueueResult {
+    let code = match error.outcome() {
+        WriteOutcome::Unknown => OUTCOME_UNKNOWN,
+        WriteOutcome::NotAppended | WriteOutcome::Rejected => NOT_APPENDED,
+    };
     QueueResult::Failed {
         message: error.to_string(),
         code: code.to_owned(),
@@ -589,11 +587,11 @@ fn to_failed_result(error: &Error, code: &str) -> QueueResult {
 }
 
 /// Converts a batch's reply to its overall result.
-///
-/// # Errors
-///
-/// Returns [`FailureKind::Unknown`] or [`FailureKind::NotAppended`] if the batch must be retried.
-fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
+fn reply_to_batch_result(reply: WriteReply) -> QueueResult {
+    // A batch is not sent again after an abort entry, so a used key means that the batch was executed.
+    if matches!(reply.outcome(), ReplyOutcome::Summarized | ReplyOutcome::Evicted) {
+        return QueueResult::Applied(reply.index);
+    }
     let Some(failure) = reply.error else {
         let is_failed = |kind: &&OutcomeKind| matches!(kind, OutcomeKind::Error(_));
         let kinds = reply.outcomes.iter().filter_map(|outcome| outcome.kind.as_ref());
@@ -601,16 +599,11 @@ fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         if failed > 0 {
             debug!(failed, index = reply.index, "queued statements failed");
         }
-        return Ok(QueueResult::Applied(reply.index));
+        return QueueResult::Applied(reply.index);
     };
-    match failure.code.as_str() {
-        protocol::request::REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
-        NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
-        OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
-        _ => Ok(QueueResult::Failed {
-            message: failure.message,
-            code: failure.code,
-        }),
+    QueueResult::Failed {
+        message: failure.message,
+        code: failure.code,
     }
 }
 

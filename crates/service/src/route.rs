@@ -24,8 +24,6 @@
 //! * An operation that the leader may have received is not retried unless it has an idempotency key or is idempotent.
 //! * SQL that got no response is resent at most once, because it may be what crashed the leader. Resending after a
 //!   response that guarantees "no effect" is unlimited.
-//! * An error that guarantees "no effect" applies only to the attempt that caused it. If the leader may have received
-//!   an earlier attempt of a write, the outcome is unknown.
 
 use std::io;
 use std::time::Duration;
@@ -41,6 +39,7 @@ use tracing::debug;
 use crate::error::{Error, FailureKind};
 use crate::forward_keys::PendingKey;
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
+use crate::outcome::EarlierAttempts;
 use crate::read::{self, ResultEncoder};
 use crate::sql::into_reply;
 use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, authorize};
@@ -281,7 +280,7 @@ impl Service {
             };
             match attempt {
                 Ok(served) => break self.render_remote_rows(caller, forwarded, served, &encoder).await,
-                Err(RouteError::Failed(error)) => break Err(retry.final_error(error, forwarded)),
+                Err(RouteError::Failed(error)) => break Err(retry.earlier.final_error(error)),
                 Err(route_error) => retry.record_leader_hint(&route_error),
             }
             if let Err(error) = retry.wait_before_retry(forwarded).await {
@@ -477,8 +476,7 @@ struct RetryState<'s> {
     has_retried: bool,
     /// The most recent connection error.
     unreachable_error: Option<Error>,
-    /// The error from an attempt that got no response and may therefore have taken effect.
-    no_response_error: Option<Error>,
+    earlier: EarlierAttempts,
 }
 
 impl<'s> RetryState<'s> {
@@ -494,7 +492,7 @@ impl<'s> RetryState<'s> {
             is_resent_by_caller: false,
             has_retried: false,
             unreachable_error: None,
-            no_response_error: None,
+            earlier: EarlierAttempts::default(),
         }
     }
 
@@ -507,13 +505,13 @@ impl<'s> RetryState<'s> {
             }
             // Fail immediately unless an election is expected to finish. After an attempt with an unknown outcome,
             // always wait for a leader, because only a retry can determine the outcome.
-            let should_wait = self.no_response_error.is_some() || self.backend.node.expects_leader();
+            let should_wait = self.earlier.lost().is_some() || self.backend.node.expects_leader();
             if !should_wait || Instant::now() >= self.deadline {
                 let kind = match caller.non_leader_policy {
                     NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
                     NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
                 };
-                return Err(self.no_response_error.take().unwrap_or(kind.into()));
+                return Err(self.earlier.lost().cloned().unwrap_or(kind.into()));
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -563,20 +561,13 @@ impl<'s> RetryState<'s> {
                 // itself needs to see an unknown outcome even for a read, so that it can count the attempts that got no
                 // response.
                 let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
-                self.no_response_error = Some(if is_read && !self.is_resent_by_caller {
-                    Error::new(
-                        FailureKind::Rejected,
-                        format!("no response from leader at {address}: {cause}"),
-                    )
+                let lost = format!("no response from leader at {address}");
+                if is_read && !self.is_resent_by_caller {
+                    self.earlier.record_lost_read(format!("{lost}: {cause}"));
                 } else {
-                    Error::new(
-                        FailureKind::Unknown,
-                        format!(
-                            "no response from leader at {address}; the request may or may not have taken effect: \
-                             {cause}"
-                        ),
-                    )
-                });
+                    let text = format!("{lost}; the request may or may not have taken effect: {cause}");
+                    self.earlier.record(Error::new(FailureKind::Unknown, text));
+                }
                 Err(RouteError::NotLeader(None))
             }
             Err(error @ PeerError::InvalidResponse(_)) => {
@@ -610,12 +601,12 @@ impl<'s> RetryState<'s> {
             operation.retryability() == Retryability::Safe && (may_resend_sql || !runs_sql)
         });
         let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);
-        if is_expired || (self.no_response_error.is_some() && !is_safe) {
+        if is_expired || (self.earlier.lost().is_some() && !is_safe) {
             let unreachable = self
                 .unreachable_error
                 .take()
                 .unwrap_or_else(|| FailureKind::NoLeader.into());
-            return Err(self.no_response_error.take().unwrap_or(unreachable));
+            return Err(self.earlier.lost().cloned().unwrap_or(unreachable));
         }
         // The first retry is immediate, because the first attempt may have failed only because its connection was stale
         // or the leader had just changed.
@@ -624,18 +615,6 @@ impl<'s> RetryState<'s> {
         }
         self.has_retried = true;
         Ok(())
-    }
-
-    /// Returns the error to report after the last attempt failed with `error`.
-    ///
-    /// `error` describes only that attempt. If the operation is not a read and the leader may have received an earlier
-    /// attempt, the returned error reports an unknown outcome.
-    fn final_error(&mut self, error: Error, forwarded: &ForwardedRequest) -> Error {
-        let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
-        match self.no_response_error.take() {
-            Some(unknown) if !is_read => error.after_unknown_outcome(&unknown),
-            Some(_) | None => error,
-        }
     }
 }
 

@@ -24,7 +24,8 @@
 //!   copies. COMMIT therefore fails while a TEMP table exists. Outside a transaction, `sqlite::write` rolls back a
 //!   request that leaves a TEMP table behind.
 
-mod keyed;
+mod plan;
+mod retry;
 mod state;
 
 use protocol::error::{SQLITE_ABORT, SQLITE_MISUSE, SqlError};
@@ -41,8 +42,8 @@ use crate::transaction::{
 };
 use crate::{Caller, Error, FailureKind, OperationResponse, Served, Service, SqlRequest};
 
-use self::keyed::Claim;
-pub use self::keyed::{Attempt, KeyedRequest};
+pub use self::plan::{EntryPlanner, PlannedEntries, is_write};
+pub use self::retry::{Attempt, AttemptError, KeyedRequest};
 pub use self::state::SessionState;
 
 const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists, because the table cannot outlast its transaction; move COMMIT after \
@@ -52,8 +53,8 @@ const SAVEPOINT_NOT_SEPARATE_MESSAGE: &str = "in a transaction that SAVEPOINT st
 const ABORTED_MESSAGE: &str = "transaction has ended: it was aborted and had no effect; run ROLLBACK and start again";
 const ROLLED_BACK_MESSAGE: &str =
     "cannot write because an earlier statement rolled back the transaction; run ROLLBACK and start again";
-const COMMITTED_EARLIER_MESSAGE: &str =
-    "an earlier attempt of this request committed the transaction, but the results of its statements are not stored";
+const COMMITTED_EARLIER_MESSAGE: &str = "an earlier attempt of this request committed the transaction, but the results of its statements, including \
+     any errors, are not stored";
 const TOO_MANY_SAVEPOINTS_MESSAGE: &str =
     "too many open savepoints; release unused savepoints, or start the transaction with BEGIN";
 
@@ -99,48 +100,35 @@ impl<'r> Session<'r> {
         }
     }
 
-    /// Sets the position of the next statement within a [`KeyedRequest`]. Each call of [`Self::run`] adds one to the
-    /// position. A front end that skips statements must call this method, so that a statement has the same position in
-    /// every attempt.
-    pub fn set_position(&mut self, position: u64) {
-        if let Some(keyed) = &mut self.keyed {
-            keyed.position = position;
+    /// Returns whether the statements of the open transaction are skipped, because another attempt of the request has
+    /// committed it; see [`KeyedRequest::skip_committed_transaction`].
+    pub fn is_skipping_transaction(&self) -> bool {
+        self.state.transaction.is_some() && self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier)
+    }
+
+    /// Records that the front end has skipped a write because of its condition.
+    pub fn record_skipped_write(&mut self) {
+        // The condition was evaluated without the results of the attempt that committed, which may have run the write.
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+            keyed.stop_undeterminable();
         }
     }
 
-    /// States whether a later write of a [`KeyedRequest`] depends on the success of the next statements. Such a
-    /// statement goes through the log even if it only reads, so that it has the same result in every attempt.
-    pub fn set_precondition(&mut self, is_precondition: bool) {
-        if let Some(keyed) = &mut self.keyed {
-            keyed.is_precondition = is_precondition;
-        }
-    }
-
-    /// Records that the response reports the last statement as failed. A front end must call this before it runs
-    /// another statement of a [`KeyedRequest`].
-    pub fn record_failed_statement(&mut self) {
-        if let Some(keyed) = &mut self.keyed {
-            keyed.has_failed_statement = self.state.transaction.is_some();
-        }
-    }
-
-    fn has_claim(&self, claim: Claim) -> bool {
-        self.keyed.as_ref().is_some_and(|keyed| keyed.claim == claim)
-    }
-
-    /// Ends a [`KeyedRequest`] that may have run several statements. Does nothing for other requests.
+    /// Ends a [`KeyedRequest`]. Does nothing for other requests.
     ///
     /// # Errors
     ///
-    /// After an error, the results of the statements must not be sent to the client. Resending the request with the
-    /// same idempotency key resumes it, unless [`Error::outcome`] is `Rejected`. The request can also be resumed after
-    /// [`FailureKind::Failed`], which means that the cluster became unavailable between two statements, after some
-    /// writes were applied.
-    pub async fn finish_keyed_request(&mut self) -> Result<(), Error> {
-        match &mut self.keyed {
-            Some(keyed) => Box::pin(keyed.finish(self.service, self.caller)).await,
-            None => Ok(()),
+    /// After an error, the results of the statements must not be sent to the client.
+    pub async fn finish_keyed_request(&mut self) -> Result<(), AttemptError> {
+        let Some(mut keyed) = self.keyed.take() else {
+            return Ok(());
+        };
+        let finished = Box::pin(keyed.finish(self.service, self.caller, self.state.transaction)).await;
+        // The client does not receive the token of a transaction that a failed attempt has begun.
+        if finished.is_err() && keyed.has_begun {
+            Box::pin(self.close()).await;
         }
+        finished
     }
 
     /// Runs the statements of `sql` under the rules of `kind`. `encoder` encodes any results that come from a reader.
@@ -158,15 +146,8 @@ impl<'r> Session<'r> {
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        if let Some(error) = self.keyed.as_ref().and_then(|keyed| keyed.stopped_by.clone()) {
-            return Err(error);
-        }
-        if let Some(keyed) = self
-            .keyed
-            .as_mut()
-            .filter(|keyed| kind != RequestKind::Query || keyed.is_precondition)
-        {
-            Box::pin(keyed.confirm_leader(self.service, self.caller)).await?;
+        if let Some(keyed) = &mut self.keyed {
+            Box::pin(keyed.prepare_statement(self.service, self.caller, kind)).await?;
         }
         let served = if self.state.context.is_none() && self.state.transaction.is_none() {
             self.run_autocommit(kind, sql, encoder).await
@@ -174,11 +155,8 @@ impl<'r> Session<'r> {
             // Box this future, so that it does not enlarge the future of a request that has no session state.
             Box::pin(self.run_with_state(kind, sql, encoder)).await
         };
-        if let Some(keyed) = &mut self.keyed {
-            keyed.position += 1;
-            if let Err(error) = &served {
-                keyed.stop_if_temporary(error);
-            }
+        if let (Some(keyed), Err(error)) = (&mut self.keyed, &served) {
+            keyed.record_error(error);
         }
         served
     }
@@ -277,12 +255,8 @@ impl<'r> Session<'r> {
                 (*control == Control::Rollback).then(|| Ok(success_response(0, None)))
             }
             // SAVEPOINT counts as a write, because it would begin a new transaction that RELEASE commits.
-            StatementKind::Control(Control::Savepoint(_))
-            | StatementKind::Insert
-            | StatementKind::UpdateOrDelete
-            | StatementKind::CreateTemp
-            | StatementKind::Other
-                if kind != RequestKind::Query =>
+            _ if kind != RequestKind::Query
+                && (is_write(statement) || matches!(statement, StatementKind::Control(Control::Savepoint(_)))) =>
             {
                 Some(Err(SqlError::with_code(SQLITE_ABORT, ROLLED_BACK_MESSAGE).into()))
             }
@@ -299,7 +273,7 @@ impl<'r> Session<'r> {
     pub async fn describe(&mut self, text: &str) -> Result<StatementDescription, Error> {
         let described = self.describe_first_statement(text).await;
         if let (Some(keyed), Err(error)) = (&mut self.keyed, &described) {
-            keyed.stop_if_temporary(error);
+            keyed.record_error(error);
         }
         described
     }
@@ -328,7 +302,9 @@ impl<'r> Session<'r> {
 
     /// Rolls back the open transaction, if there is one.
     pub async fn close(&mut self) {
-        if let Some(token) = self.state.transaction {
+        // A request that has stopped must leave its transaction to the resend.
+        let has_stopped = self.keyed.as_ref().is_some_and(|keyed| keyed.stopped_by.is_some());
+        if let Some(token) = self.state.transaction.filter(|_| !has_stopped) {
             // A failed rollback can be ignored, because the transaction eventually times out.
             self.rollback(token).await.ok();
         }
@@ -428,6 +404,11 @@ impl<'r> Session<'r> {
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
+        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier) {
+            // This placeholder is never sent to a node or to the client.
+            self.state.transaction = Some(TransactionToken::default());
+            return Ok(success_response(0, None));
+        }
         let mode = match mode {
             BeginMode::Deferred => TransactionMode::Deferred,
             BeginMode::Immediate => TransactionMode::Write,
@@ -438,29 +419,16 @@ impl<'r> Session<'r> {
             counters: self.state.context.map(|context| context.counters),
             foreign_keys: self.state.get(Setting::ForeignKeys),
             busy_timeout_ms: self.state.busy_timeout_ms,
+            attempt: self.keyed.as_ref().map(|keyed| keyed.begin_attempt()),
             ..BeginTransaction::new(mode)
         };
+        let begun = self.service.begin(self.caller, begin).await;
         if let Some(keyed) = &mut self.keyed {
-            // The previous transaction is still unclaimed if a first attempt has rolled it back.
-            keyed.claim_transaction(self.service, self.caller).await?;
-            (keyed.claim, keyed.has_failed_statement) = (Claim::Granted, false);
+            keyed.has_begun |= begun.is_ok();
+            keyed.has_lost_transaction |= begun.is_err();
         }
-        let served = self.service.begin(self.caller, begin).await?;
-        let mut token = served.response.token;
-        if let (Some(keyed), Some(own)) = (&mut self.keyed, token) {
-            keyed.pending_claim = (mode != TransactionMode::Read).then_some((keyed.position, own));
-            // A first attempt claims the transaction only before COMMIT or a later write, because most transactions do
-            // not end in the request that began them.
-            if keyed.attempt != Attempt::First {
-                let committed = keyed.claim_transaction(self.service, self.caller).await?;
-                self.state.is_aborted = committed.is_none() && keyed.attempt == Attempt::Resolve;
-                if committed.is_some() || self.state.is_aborted {
-                    self.service.rollback(self.caller, own).await.ok();
-                }
-                token = committed.or(token);
-            }
-        }
-        self.state.transaction = token;
+        let served = begun?;
+        self.state.transaction = served.response.token;
         self.state.has_unsent_settings = true;
         Ok(success_response(0, served.served_by))
     }
@@ -469,6 +437,9 @@ impl<'r> Session<'r> {
     async fn begin_savepoint(&mut self, name: String, sql: SqlRequest) -> Result<Served<SqlResponse>, Error> {
         if !self.state.can_add_savepoint(&name) {
             return Ok(error_response(TOO_MANY_SAVEPOINTS_MESSAGE));
+        }
+        if let Some(keyed) = &self.keyed {
+            keyed.check_can_begin_savepoint()?;
         }
         let begun = self.begin(BeginMode::Deferred).await?;
         let Some(token) = self.state.transaction else {
@@ -493,7 +464,7 @@ impl<'r> Session<'r> {
         if self.state.is_aborted {
             return Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE));
         }
-        if self.has_claim(Claim::Committed) {
+        if self.is_skipping_transaction() {
             return Ok(already_committed_response());
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
@@ -514,18 +485,17 @@ impl<'r> Session<'r> {
             busy_timeout_ms: self.state.busy_timeout_ms,
             number: self.keyed.as_ref().map_or(0, |_| self.state.statement_number),
         };
-        let ran = self.service.transact(self.caller, request).await;
-        if let (Some(keyed), Err(FailureKind::TransactionCommitted)) =
-            (&mut self.keyed, ran.as_ref().map_err(Error::kind))
+        let ran = if self
+            .keyed
+            .as_ref()
+            .is_some_and(|keyed| keyed.attempt == Attempt::Resolve)
         {
-            // Another attempt has already committed the transaction. Keep it open in this session, because the
-            // remaining statements must not run in autocommit mode.
-            if keyed.attempt == Attempt::First {
-                return Err(keyed.stop_diverged());
-            }
-            (keyed.claim, keyed.has_effects) = (Claim::Committed, true);
-            return Ok(already_committed_response());
-        }
+            // The statements must not be executed. ROLLBACK fails if an earlier attempt has committed the transaction.
+            let rolled_back = self.service.rollback(self.caller, token).await;
+            rolled_back.and(Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE)))
+        } else {
+            self.service.transact(self.caller, request).await
+        };
         let served = ran.inspect_err(|error| match error.kind() {
             FailureKind::TransactionCommitted => self.state.set_transaction(None),
             FailureKind::TransactionAborted => self.state.is_aborted = true,
@@ -535,6 +505,9 @@ impl<'r> Session<'r> {
         // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
         self.state.set_transaction(served.response.token);
         self.state.has_unseen_rollback = served.response.token.is_none() && !self.can_report_autocommit;
+        if let Some(keyed) = &mut self.keyed {
+            keyed.has_lost_transaction |= served.response.token.is_none();
+        }
         served.try_map(|mut reply: TransactionReply| {
             reply.results.drain(..settings_count.min(reply.results.len()));
             if let Some(last) = reply.results.last_mut() {
@@ -549,19 +522,18 @@ impl<'r> Session<'r> {
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
-        if self.has_claim(Claim::Committed) {
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+            keyed.record_skipped_commit();
             self.state.set_transaction(None);
             return Ok(success_response(0, None));
         }
-        let is_aborted = self.state.is_aborted || self.has_claim(Claim::Denied);
-        if let Some(keyed) = self.keyed.as_mut().filter(|_| !is_aborted) {
-            keyed.prepare_commit(self.service, self.caller).await?;
-        }
-        let committed = if is_aborted {
+        let committed = if self.state.is_aborted {
             self.close().await;
             Err(Error::new(FailureKind::TransactionAborted, ABORTED_MESSAGE))
         } else if self.state.has_temp_table && !self.is_last_request {
             Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_EXISTS_MESSAGE).into())
+        } else if let Some(keyed) = &mut self.keyed {
+            keyed.commit(self.service, self.caller, token).await
         } else {
             self.service.commit(self.caller, token).await
         };
@@ -576,6 +548,9 @@ impl<'r> Session<'r> {
     /// Rolls back the transaction. The session returns to autocommit mode even if the rollback fails, e.g. because
     /// there is no leader.
     async fn rollback(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+            return Err(keyed.stop_undeterminable());
+        }
         self.state.set_transaction(None);
         self.service.rollback(self.caller, token).await?;
         Ok(success_response(0, None))
@@ -609,7 +584,7 @@ fn success_response(index: u64, served_by: Option<String>) -> Served<SqlResponse
     let reply = WriteReply {
         outcomes: vec![StatementResult::new(OutcomeKind::Changes(WriteCounters::default()))],
         index,
-        error: None,
+        ..WriteReply::default()
     };
     let response = SqlResponse::Reply(reply);
     Served { response, served_by }

@@ -12,19 +12,17 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use protocol::entry::AbortTransaction;
 use protocol::error::{SQLITE_INTERRUPT, SqlError};
-use protocol::request::{
-    IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest,
-};
+use protocol::request::{KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest};
 use protocol::rows::RowEncoder;
 use sqlite::QueryOptions;
+use store::node::ReadRequest;
 use store::node::write_queue::WriteOptions;
-use store::node::{ABORTED_CODE, ReadRequest};
 
 use crate::counters::increment;
 use crate::error::{Error, FailureKind};
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, SqlRequest};
+use crate::outcome::Outcome;
 use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
 use crate::route::RouteError;
 use crate::{Backend, Caller, Served, Service, authorize};
@@ -34,8 +32,6 @@ mod tests;
 
 const LEADER_FAILED_MESSAGE: &str =
     "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
-pub(crate) const AMBIGUOUS_KEY_MESSAGE: &str =
-    "the leader can no longer determine whether the write was applied or discarded";
 
 impl Service {
     /// Runs write statements through the log, forwarding them to the leader if necessary.
@@ -119,9 +115,9 @@ impl Service {
                     ..caller.clone()
                 };
                 match Box::pin(self.resolve_write(&caller, key)).await {
-                    Ok(Some(reply)) => reply,
-                    Ok(None) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
-                    Err(_) => return served,
+                    Ok(Outcome::Executed(reply)) => reply,
+                    Ok(Outcome::NoEffect) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
+                    Ok(Outcome::Undeterminable(_)) | Err(_) => return served,
                 }
             }
             _ => return served,
@@ -130,25 +126,6 @@ impl Service {
             response: OperationResponse::Reply(reply),
             served_by: None,
         })
-    }
-
-    /// Determines the outcome of the write with `key` without running the write. Returns its reply, or `None` if it had
-    /// no effect and never will.
-    pub(crate) async fn resolve_write(
-        &self,
-        caller: &Caller,
-        key: IdempotencyKey,
-    ) -> Result<Option<WriteReply>, Error> {
-        let mut forwarded = Operation::Resolve(AbortTransaction {
-            key: Some(key),
-            note: String::new(),
-        })
-        .into();
-        let reply = into_reply(self.run(caller, &mut forwarded, RowEncoder::default).await?.response)?;
-        if reply.is_outcome_lost() {
-            return Err(Error::new(FailureKind::Unknown, AMBIGUOUS_KEY_MESSAGE));
-        }
-        Ok(Some(reply).filter(|reply| !is_aborted(reply)))
     }
 
     /// Waits until this node's own database satisfies the read consistency of `sql`, without forwarding anything.
@@ -252,7 +229,7 @@ impl Service {
 
     /// Determines whether a request can run on read connections or must go through the log.
     async fn choose_execution_path(&self, backend: &Backend, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
-        if sql.must_log || is_obvious_write(&sql.statements) {
+        if is_obvious_write(&sql.statements) {
             return Ok(ExecutionPath::Log);
         }
         if read::are_short_reads(&backend.node, self.reads().limits.runner, &sql.statements) {
@@ -282,11 +259,6 @@ impl Service {
             increment(transactions);
         }
     }
-}
-
-/// Returns whether `reply` reports that [`Service::resolve_write`] has prevented the write from taking effect.
-pub(crate) fn is_aborted(reply: &WriteReply) -> bool {
-    reply.error.as_ref().is_some_and(|error| error.code == ABORTED_CODE)
 }
 
 /// Returns the reply for a request that had no effect, e.g. because it timed out. Every statement reports `error`,

@@ -21,6 +21,7 @@
 //! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
 //!   for as long as the cluster stores that key (invariant D9). The exception is a transaction that wrote nothing. Its
 //!   COMMIT is not logged, so that it never waits for a write (D10), and a retry without the owner reports an abort.
+//! * A COMMIT uses the key of its request instead only if the client never receives the token of an undecided COMMIT.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::str::FromStr;
@@ -32,7 +33,6 @@ use std::{fmt, mem};
 use auth::Permission;
 use common::duration;
 use net::BoxFuture;
-use protocol::entry::AbortTransaction;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementDescription,
     StatementResult,
@@ -49,8 +49,10 @@ use crate::operation::{Operation, OperationResponse};
 use crate::route::RouteError;
 use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize};
 
+pub use self::attempts::BeginAttempt;
 pub use store::node::transaction::TransactionMode;
 
+mod attempts;
 mod capacity;
 #[cfg(test)]
 mod tests;
@@ -98,13 +100,20 @@ impl TransactionToken {
         }
     }
 
-    /// Returns the idempotency key of the COMMIT. The key contains a space, which is not allowed in an
-    /// `Idempotency-Key` header, so clients cannot forge the key.
-    fn commit_key(&self) -> IdempotencyKey {
-        let key = ClientKey {
-            key: format!("transaction {:032x}", self.id()),
-            since_index: self.since_index,
-            ..ClientKey::default()
+    /// Returns the idempotency key of the COMMIT, which is `request_key` if there is one; see
+    /// [`EndTransaction::request_key`]. Otherwise the key is derived from this token. That key contains a space, which
+    /// is not allowed in an `Idempotency-Key` header, so clients cannot forge the key.
+    fn commit_key(&self, request_key: Option<&ClientKey>) -> IdempotencyKey {
+        let key = match request_key {
+            Some(key) => ClientKey {
+                attempt_id: self.high | 1,
+                ..key.clone()
+            },
+            None => ClientKey {
+                key: format!("transaction {:032x}", self.id()),
+                since_index: self.since_index,
+                ..ClientKey::default()
+            },
         };
         IdempotencyKey {
             origin: Some(KeyOrigin::Client(key)),
@@ -156,6 +165,9 @@ pub struct BeginTransaction {
     /// Whether foreign keys are enforced. Defaults to the cluster setting.
     #[prost(bool, optional, tag = "3")]
     pub foreign_keys: Option<bool>,
+    /// The attempt that this BEGIN belongs to, if the client may resend its request.
+    #[prost(message, optional, tag = "25")]
+    pub attempt: Option<BeginAttempt>,
 }
 
 impl BeginTransaction {
@@ -167,6 +179,7 @@ impl BeginTransaction {
             counters: None,
             busy_timeout_ms: None,
             foreign_keys: None,
+            attempt: None,
         }
     }
 
@@ -213,7 +226,7 @@ impl TransactionStatements {
 }
 
 /// A request to commit or roll back a transaction.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[derive(Clone, PartialEq, prost::Message)]
 pub struct EndTransaction {
     /// The transaction's token.
     #[prost(message, required, tag = "1")]
@@ -221,6 +234,10 @@ pub struct EndTransaction {
     /// True to commit, false to roll back.
     #[prost(bool, tag = "2")]
     pub is_commit: bool,
+    /// The idempotency key of the request, if that request also began the transaction. Each attempt of such a request
+    /// has its own transaction and token, and only one of them may commit.
+    #[prost(message, optional, tag = "25")]
+    pub request_key: Option<ClientKey>,
 }
 
 /// The response to a request within a transaction.
@@ -243,6 +260,9 @@ pub struct TransactionReply {
     /// the transaction, in which case a read connection can provide it.
     #[prost(message, optional, tag = "12")]
     pub description: Option<StatementDescription>,
+    /// After a COMMIT: whether it is certain that no entry was appended to the log, because the transaction only read.
+    #[prost(bool, tag = "25")]
+    pub has_only_read: bool,
 }
 
 /// A node's open transactions, and the outcomes of recently finished transactions.
@@ -254,6 +274,7 @@ pub struct Transactions {
     /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
     /// [`TransactionCounts`].
     counts: [AtomicU64; 4],
+    resends: attempts::RecentResends,
 }
 
 #[derive(Default)]
@@ -277,6 +298,7 @@ struct OpenTransaction {
     user: Option<String>,
     /// The highest [`TransactionStatements::number`] so far.
     last_number: AtomicU64,
+    attempt: Option<BeginAttempt>,
 }
 
 /// How a transaction ended.
@@ -381,12 +403,19 @@ impl Transactions {
     }
 
     /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
-    fn insert(&self, caller: &Caller, id: u128, transaction: InteractiveTransaction) -> bool {
+    fn insert(
+        &self,
+        caller: &Caller,
+        id: u128,
+        transaction: InteractiveTransaction,
+        attempt: Option<BeginAttempt>,
+    ) -> bool {
         let open = OpenTransaction {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
             user: caller.identity.name().map(str::to_owned),
             last_number: AtomicU64::new(0),
+            attempt,
         };
         let mut table = self.lock_table();
         table.open.insert(id, Arc::new(open));
@@ -524,8 +553,23 @@ impl Service {
     /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
     /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
+        self.commit_with_key(caller, token, None).await
+    }
+
+    /// Like [`Self::commit`], with an [`EndTransaction::request_key`]. Returns [`FailureKind::TransactionCommitted`] if
+    /// another attempt has committed with that key, and [`FailureKind::Conflict`] if another request has used the key.
+    pub(crate) async fn commit_with_key(
+        &self,
+        caller: &Caller,
+        token: TransactionToken,
+        request_key: Option<&ClientKey>,
+    ) -> Result<Served<TransactionReply>, Error> {
         authorize_token(caller, token)?;
-        let end = EndTransaction { token, is_commit: true };
+        let end = EndTransaction {
+            token,
+            is_commit: true,
+            request_key: request_key.cloned(),
+        };
         // Give the node that owns the transaction only half of the timeout. If it does not respond, the other half
         // remains for determining the outcome with `resolve_outcome`.
         let owner_caller = Caller {
@@ -535,7 +579,7 @@ impl Service {
         match self.run_on_owner(&owner_caller, Operation::End(end)).await {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
                 debug!(%error, "COMMIT outcome is unknown");
-                let reply = self.resolve_outcome(caller, token).await?;
+                let reply = self.resolve_outcome(caller, token, request_key).await?;
                 Ok(Served {
                     response: reply,
                     served_by: None,
@@ -557,6 +601,7 @@ impl Service {
         let end = EndTransaction {
             token,
             is_commit: false,
+            request_key: None,
         };
         match self.run_on_owner(caller, Operation::End(end)).await {
             Err(error) if error.outcome() != WriteOutcome::Rejected => self.abort_through_log(caller, token).await,
@@ -573,7 +618,12 @@ impl Service {
 
     /// Determines the outcome of a transaction by appending an abort entry to the log. The entry aborts the transaction
     /// unless it has already committed. Returns `Ok` only if the transaction committed.
-    async fn resolve_outcome(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+    async fn resolve_outcome(
+        &self,
+        caller: &Caller,
+        token: TransactionToken,
+        request_key: Option<&ClientKey>,
+    ) -> Result<TransactionReply, Error> {
         if is_read_only(token.id()) {
             // A read-only transaction has no COMMIT entry to resolve, and read-only users must not be able to append an
             // abort entry to the log.
@@ -583,23 +633,7 @@ impl Service {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
             ..forwarding_caller(caller)
         };
-        let abort = AbortTransaction {
-            key: Some(token.commit_key()),
-            note: String::new(),
-        };
-        let mut forwarded = Operation::Abort(abort).into();
-        let served = self.run(&caller, &mut forwarded, RowEncoder::default).await;
-        served
-            .and_then(|served| into_transaction_reply(served.response))
-            .map_err(|error| match is_rolled_back(&error) {
-                true => error,
-                false => Error::new(
-                    FailureKind::Unknown,
-                    format!(
-                        "the outcome of this COMMIT is not known yet ({error}); retry the COMMIT to learn its outcome"
-                    ),
-                ),
-            })
+        commit_outcome_to_reply(self.resolve_commit(&caller, token.commit_key(request_key)).await?)
     }
 
     /// Runs a transaction operation on this node.
@@ -616,18 +650,14 @@ impl Service {
             Operation::Transact(statements) => self.transact_locally(backend, caller, statements).await?,
             Operation::End(end) if end.is_commit => {
                 // Commit in a separate task, so that the outcome is recorded even if the client disconnects.
-                let (service, caller, token) = (self.clone(), caller.clone(), end.token);
-                let committing = tokio::spawn(async move { service.commit_owned_transaction(&caller, token).await });
+                let (service, caller, end) = (self.clone(), caller.clone(), end.clone());
+                let committing = tokio::spawn(async move { service.commit_owned_transaction(&caller, &end).await });
                 let join_error = |_| Error::new(FailureKind::Unknown, "COMMIT ended unexpectedly");
                 committing.await.map_err(join_error)??
             }
             Operation::End(end) => self.rollback_locally(caller, end.token).await?,
             Operation::Commit(entry) => {
                 commit_outcome_to_reply(backend.node.commit_transaction(entry.clone(), caller.timeout).await?)?
-            }
-            Operation::Abort(abort) => {
-                let key = abort.key.clone().unwrap_or_default();
-                commit_outcome_to_reply(backend.node.abort_transaction(key, caller.timeout).await?)?
             }
             _ => unreachable!("only transaction operations are dispatched to the `transaction` module"),
         };
@@ -641,6 +671,9 @@ impl Service {
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
         let node = &backend.node;
+        if let Some(attempt) = begin.attempt {
+            self.0.transactions.start_attempt(attempt, caller).await?;
+        }
         self.0.transactions.check_capacity(caller, node.transactions_max())?;
         let counters = begin.counters.unwrap_or_default();
         let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
@@ -660,9 +693,12 @@ impl Service {
             since_index: node.applied(),
         };
         let transactions = &self.0.transactions;
-        if transactions.admit(caller, node.transactions_max(), token.id(), transaction)? {
+        if transactions.admit(caller, node.transactions_max(), token.id(), transaction, begin.attempt)? {
             let idle_timeout = self.0.options.transaction_idle_timeout;
             tokio::spawn(expire_idle_transactions(Arc::downgrade(&self.0), idle_timeout));
+        }
+        if let Some(attempt) = begin.attempt {
+            self.0.transactions.abort_if_replaced(attempt, caller).await?;
         }
         Ok(TransactionReply {
             token: Some(token),
@@ -728,29 +764,30 @@ impl Service {
     fn commit_owned_transaction<'a>(
         &'a self,
         caller: &'a Caller,
-        token: TransactionToken,
+        end: &'a EndTransaction,
     ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
-        Box::pin(self.commit_locally(caller, token))
+        Box::pin(self.commit_locally(caller, end))
     }
 
-    async fn commit_locally(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        let id = token.id();
+    async fn commit_locally(&self, caller: &Caller, end: &EndTransaction) -> Result<TransactionReply, Error> {
+        let (token, id, request_key) = (end.token, end.token.id(), end.request_key.as_ref());
         let open = match self.0.transactions.find(id) {
             Ok(open) => open,
             Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_reply(index)),
             Err(Some(end)) => return Err(end.into_error()),
             // This process has no record of the transaction, e.g. because the node has restarted. Determine the outcome
             // by appending an abort entry to the log.
-            Err(None) => return self.resolve_outcome(caller, token).await,
+            Err(None) => return self.resolve_outcome(caller, token, request_key).await,
         };
         let mut guard = lock_transaction(&open, caller).await?;
         let Some(transaction) = guard.as_mut() else {
             // Another request ended the transaction while this one waited for the lock. Look up the outcome again.
             drop(guard);
-            return self.commit_owned_transaction(caller, token).await;
+            return self.commit_owned_transaction(caller, end).await;
         };
+        let has_only_read = transaction.has_only_read();
         let mut outcome = transaction
-            .commit(token.commit_key(), caller.timeout)
+            .commit(token.commit_key(request_key), caller.timeout)
             .await
             .map_err(Error::from);
         let counters = transaction.counters();
@@ -771,7 +808,7 @@ impl Service {
         }
         let reply = match outcome.and_then(commit_outcome_to_reply) {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
-                Box::pin(self.resolve_outcome(caller, token)).await
+                Box::pin(self.resolve_outcome(caller, token, request_key)).await
             }
             reply => reply,
         };
@@ -790,6 +827,7 @@ impl Service {
         self.0.transactions.record_end(id, end);
         reply.map(|reply| TransactionReply {
             counters: Some(counters),
+            has_only_read,
             ..reply
         })
     }
@@ -829,7 +867,7 @@ impl Service {
         token: TransactionToken,
     ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
         Box::pin(async move {
-            match self.resolve_outcome(caller, token).await {
+            match self.resolve_outcome(caller, token, None).await {
                 Ok(TransactionReply { index, .. }) => Err(TransactionEnd::Committed { index }.into_error()),
                 Err(error) if is_rolled_back(&error) => Ok(TransactionReply::default()),
                 Err(error) => Err(error),
@@ -926,6 +964,11 @@ fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, E
         CommitOutcome::Unknown => Err(Error::new(
             FailureKind::Unknown,
             "the outcome of this COMMIT can no longer be determined because its idempotency key may have expired",
+        )),
+        CommitOutcome::CommittedByOtherAttempt => Err(TransactionEnd::Committed { index: 0 }.into_error()),
+        CommitOutcome::KeyReused => Err(Error::new(
+            FailureKind::Conflict,
+            "the idempotency key of this COMMIT was already used with a different request",
         )),
         CommitOutcome::ForeignKeyViolation(error) => Err(error.into()),
     }

@@ -57,7 +57,6 @@ use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
 
-pub use crate::apply::transaction::ABORTED_CODE;
 pub use crate::recovery::identity::is_data_directory;
 
 /// A handle to a running node. Cloning it is cheap.

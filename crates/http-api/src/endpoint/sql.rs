@@ -11,12 +11,12 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use memory::Share;
 use protocol::error::SqlError;
-use protocol::request::{KeyOrigin, RequestKind, Statement, WriteReply};
+use protocol::request::{RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
 use service::counters::{add, increment};
 use service::queue::{QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
-use service::session::{Session, SessionState, SqlResponse};
+use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
 use sql_syntax::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
@@ -95,9 +95,8 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return *response,
     };
     sql.atomic = request.params.has_flag("transaction");
-    sql.key = sql
-        .key
-        .filter(|key| matches!(&key.origin, Some(KeyOrigin::Client(key)) if key.is_from_proxy));
+    // A query needs a key only because it may run in the open transaction of a session.
+    sql.key = sql.key.filter(|_| transaction::has_session(request));
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
@@ -116,14 +115,17 @@ async fn run_in_session(
     mut sql: SqlRequest,
 ) -> ApiResponse {
     let is_in_transaction = state.transaction().is_some();
-    let keyed = match sql.key.as_ref().and_then(|key| key.origin.as_ref()) {
-        Some(KeyOrigin::Client(key)) if key.is_from_proxy => Some(start_keyed_request(&request.headers, key.clone())),
-        _ => None,
-    };
-    if is_in_transaction && sql.key.is_some() && keyed.is_none() {
+    let has_session = transaction::has_session(request);
+    if is_in_transaction && sql.key.is_some() && !has_session {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
     }
-    let has_session = transaction::has_session(request);
+    let mut keyed = match start_keyed_request(&request.headers, sql.key.take()) {
+        Ok(keyed) => keyed,
+        Err(response) => return *response,
+    };
+    if let Some(keyed) = &mut keyed {
+        keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
+    }
     let warnings = match is_in_transaction || has_session {
         true => Vec::new(),
         false => pragma_warnings(request, &sql.statements),
@@ -155,27 +157,21 @@ async fn run_in_session(
     };
     let mut session = Session::resume(request.service(), &request.caller, state);
     session.keyed = keyed;
-    let mut served = session.run(kind, sql, make_encoder).await;
-    // This request may be a retry with an idempotency key. If it failed without reaching the log, the client will
-    // assume that the write had no effect, so make sure that an earlier attempt with the same key cannot take effect
-    // later.
-    let is_key_unused = match served.as_ref().map(|served| &served.response) {
-        Ok(SqlResponse::Reply(reply)) => reply.index == 0,
-        Ok(SqlResponse::Rows(_)) => false,
-        Err(error) => error.outcome() == service::WriteOutcome::Rejected,
-    };
-    if is_key_unused && let Err(error) = session.finish_keyed_request().await {
-        served = Err(error);
-    }
-    let response = match served {
-        Ok(served) => {
+    let served = session.run(kind, sql, make_encoder).await;
+    // In all other cases, the result of the only call of `run` already reports why the attempt failed.
+    let response = match (session.finish_keyed_request().await, served) {
+        (Err(AttemptError::Unavailable(error)), _) => ApiResponse {
+            status: StatusCode::GATEWAY_TIMEOUT,
+            ..error_response(request, &error)
+        },
+        (_, Ok(served)) => {
             let response = match served.response {
                 SqlResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
                 SqlResponse::Rows(body) => ApiResponse::json(body),
             };
             with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => error_response(request, &error),
+        (_, Err(error)) => error_response(request, &error),
     };
     match has_session {
         true => transaction::with_session_headers(response, &session.state),
@@ -328,7 +324,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         },
     };
     let (RawStatements::Json(bytes) | RawStatements::Text(bytes)) = source;
-    let key = parse_idempotency_key(&request.headers, || xxh3_64(bytes))?;
+    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(bytes))?;
     if statements.is_empty() {
         return Err(Box::new(empty_request_response(request)));
     }

@@ -19,12 +19,13 @@ use serde::Deserialize;
 use service::session::SessionState;
 use service::transaction::{BeginTransaction, TransactionMode, TransactionToken};
 use service::{Error, FailureKind, Permission};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{self, ApiRoute, POST, json_route};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::request::ApiRequest;
+use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
 use crate::response::ApiResponse;
 
 /// The routes handled by this module.
@@ -59,6 +60,11 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
         Ok(body) => body,
         Err(response) => return response,
     };
+    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body));
+    let attempt = match key.and_then(|key| start_keyed_request(&request.headers, key)) {
+        Ok(keyed) => keyed.map(|keyed| keyed.begin_attempt()),
+        Err(response) => return *response,
+    };
     let options = match body.trim_ascii() {
         b"" => Some(BeginBody::default()),
         body => serde_json::from_slice(body).ok(),
@@ -73,6 +79,7 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
         };
         Some(BeginTransaction {
             foreign_keys: options.foreign_keys,
+            attempt,
             ..BeginTransaction::new(mode)
         })
     });

@@ -339,7 +339,7 @@ async fn append_chunks(
     if form == LoadFormat::Sql && !utf8.is_complete() {
         return Err(invalid_text(&utf8));
     }
-    parse_idempotency_key(&request.headers, || hasher.digest())
+    parse_idempotency_key(&request.headers, request.caller.identity.name(), || hasher.digest())
 }
 
 fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply, leader: Option<&str>) -> ApiResponse {

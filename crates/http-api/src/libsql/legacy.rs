@@ -16,18 +16,17 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use service::VERSION;
 use service::read::run_cpu_bound;
+use service::session::AttemptError;
 
 use crate::endpoint::console::HOME_PATH;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::libsql::message::{
     self, Arguments, BASE64, CursorBody, ExecuteBody, HranaProtocolError, HranaStatement, SqlSource,
 };
+use crate::libsql::plan::{RequestPlanner, plan_request};
 use crate::libsql::results::{ResultFormat, ResultWriter, write_batch_result};
 use crate::libsql::stream::{HranaStream, StreamState};
-use crate::libsql::transport::{
-    JSON_CONTENT_TYPE, error_response, incomplete_request_response, ok_response, protocol_error_response,
-    read_keyed_body,
-};
+use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, error_response, ok_response, protocol_error_response};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -50,83 +49,80 @@ pub fn version_response() -> ApiResponse {
 }
 
 /// Handles `POST /`: runs the statements atomically and responds with plain JSON values.
-pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
-    let (body, keyed) = match read_keyed_body(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
+pub async fn handle_statements(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
     if body.is_empty() {
         // libSQL clients never send an empty body, so treat this request like `GET /` and redirect to the web console.
-        return ApiResponse::redirect(StatusCode::FOUND, HOME_PATH);
+        return Ok(ApiResponse::redirect(StatusCode::FOUND, HOME_PATH));
     }
-    let parsed = message::parse_message(&body).and_then(|message: StatementsBody| {
+    let parsed = message::parse_message(body).and_then(|message: StatementsBody| {
         let statements = message.statements.into_iter().map(PlainStatement::parse);
         statements.collect::<Result<Vec<_>, _>>()
     });
     let statements = match parsed {
         Ok(statements) => statements,
-        Err(protocol_error) => return protocol_error_response(&protocol_error),
+        Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
-    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
+    let mut stream = open_stream(request, body, keyed, |planner| {
+        planner.add_atomic_statements(&statements)
+    });
     let results = stream.execute_atomically(statements).await;
     stream.close().await;
-    if let Err(error) = stream.finish().await {
-        return incomplete_request_response(error);
-    }
+    stream.finish().await?;
     let results = match results {
         Ok(results) => results,
-        Err(error) => return error_response(StatusCode::BAD_REQUEST, &error),
+        Err(error) => return Ok(error_response(StatusCode::BAD_REQUEST, &error)),
     };
-    match run_cpu_bound(results.len() as u64, || convert_to_plain_results(&results)) {
+    let converted = run_cpu_bound(results.len() as u64, || convert_to_plain_results(&results));
+    Ok(match converted {
         Ok(plain) => ok_response(JSON_CONTENT_TYPE, plain),
         Err(error) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
-    }
+    })
 }
 
 /// Handles `/v1/execute`: runs one statement.
-pub async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
-    let (body, keyed) = match read_keyed_body(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
-    let statement = match message::parse_message(&body).and_then(ExecuteBody::into_statement) {
+pub async fn handle_execute(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+    let statement = match message::parse_message(body).and_then(ExecuteBody::into_statement) {
         Ok(statement) => statement,
-        Err(protocol_error) => return protocol_error_response(&protocol_error),
+        Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
-    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
+    let mut stream = open_stream(request, body, keyed, |planner| planner.add_statement(&statement.text));
     let result = stream.execute(statement).await;
     stream.close().await;
-    if let Err(error) = stream.finish().await {
-        return incomplete_request_response(error);
-    }
-    match result {
+    stream.finish().await?;
+    Ok(match result {
         Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", &result[..], b"}"].concat()),
         Err(error) => error_response(StatusCode::BAD_REQUEST, &error),
-    }
+    })
 }
 
 /// Handles `/v1/batch`: runs a batch of conditional statements.
-pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
-    let (body, keyed) = match read_keyed_body(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
-    let steps = match message::parse_message(&body).and_then(CursorBody::into_steps) {
+pub async fn handle_batch(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+    let steps = match message::parse_message(body).and_then(CursorBody::into_steps) {
         Ok(steps) => steps,
-        Err(error) => return protocol_error_response(&error),
+        Err(error) => return Ok(protocol_error_response(&error)),
     };
     let mut results = ResultWriter::new(ResultFormat::Pipeline);
-    let mut stream = HranaStream::resume(request.service(), &request.caller, StreamState::default()).with_key(keyed);
+    let mut stream = open_stream(request, body, keyed, |planner| planner.add_batch(&steps));
     stream.is_closed_next = true;
     stream.run_batch(steps, &mut results).await;
     stream.close().await;
-    if let Err(error) = stream.finish().await {
-        return incomplete_request_response(error);
-    }
+    stream.finish().await?;
     let mut out = OutputBuffer::from(&b"{\"result\":"[..]);
     write_batch_result(&results, &mut out);
     out.push(b'}');
-    ok_response(JSON_CONTENT_TYPE, out)
+    Ok(ok_response(JSON_CONTENT_TYPE, out))
+}
+
+/// Opens the stream for one request. `add_statements` passes the request's statements to the planner.
+fn open_stream<'r>(
+    request: &'r ApiRequest,
+    body: &[u8],
+    keyed: Keyed,
+    add_statements: impl FnOnce(&mut RequestPlanner<'_>),
+) -> HranaStream<'r> {
+    let stream = HranaStream::resume(request.service(), &request.caller, StreamState::default());
+    let keyed = plan_request(keyed, &stream, body.len(), add_statements);
+    stream.with_key(keyed)
 }
 
 impl PlainStatement {

@@ -16,10 +16,10 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use protocol::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
-use protocol::request::{OutcomeKind, REPLY_NOT_KEPT, RequestFailure, StatementResult, WriteReply};
+use protocol::request::{OutcomeKind, ReplyOutcome, RequestFailure, StatementResult, WriteReply};
 use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
-use service::{Error, FailureKind, KEY_EXPIRED, OUTCOME_UNKNOWN, ResponseBody, TruncatedBody, WriteOutcome};
+use service::{Error, FailureKind, ResponseBody, TruncatedBody, WriteOutcome};
 use sql_syntax::StatementKind;
 use tokio::sync::mpsc;
 
@@ -567,7 +567,7 @@ fn add_read_chunk(chunk: &[u8], results: &mut ResultWriter) -> Result<bool, Erro
 /// Adds the statement results in `reply` to `results`. `kinds` contains the kind of each statement in the request.
 pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
     if let Some(failure) = &reply.error {
-        return add_request_failure(failure, kinds, results);
+        return add_request_failure(failure, reply.outcome(), kinds, results);
     }
     let end = results.outcomes.len() + kinds.len();
     let is_applied = reply.outcomes.iter().all(|result| result.error().is_none());
@@ -625,7 +625,12 @@ fn reported_counters(kind: &StatementKind, result: &StatementResult) -> ResultCo
 
 /// Adds an outcome for each statement of a request that was appended to the Raft log, but whose reply contains only
 /// `failure` instead of statement results.
-fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], results: &mut ResultWriter) -> GroupOutcome {
+fn add_request_failure(
+    failure: &RequestFailure,
+    outcome: ReplyOutcome,
+    kinds: &[StatementKind],
+    results: &mut ResultWriter,
+) -> GroupOutcome {
     if let Some(summary) = &failure.summary {
         let end = results.outcomes.len() + kinds.len();
         for (_, kind) in kinds
@@ -646,8 +651,8 @@ fn add_request_failure(failure: &RequestFailure, kinds: &[StatementKind], result
         results.skip_until(end);
         return GroupOutcome::NotApplied;
     }
-    let kind = match failure.code.as_str() {
-        REPLY_NOT_KEPT | OUTCOME_UNKNOWN | KEY_EXPIRED => FailureKind::Unknown,
+    let kind = match outcome {
+        ReplyOutcome::Evicted | ReplyOutcome::KeyExpired => FailureKind::Unknown,
         _ => FailureKind::Rejected,
     };
     let error = Error {

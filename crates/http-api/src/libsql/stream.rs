@@ -16,8 +16,8 @@ use protocol::request::{ReadLevel, RequestKind, Statement};
 use protocol::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
-use service::session::{KeyedRequest, Session, SessionState, SqlResponse};
-use service::{Caller, Error, ReadConsistency, Service, SqlRequest};
+use service::session::{AttemptError, KeyedRequest, Session, SessionState, SqlResponse, is_write};
+use service::{Caller, ReadConsistency, Service, SqlRequest};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
 
@@ -44,8 +44,6 @@ pub struct HranaStream<'r> {
     is_closed: bool,
     /// Whether the stream is closed directly after the current request.
     pub is_closed_next: bool,
-    /// The position of the current request of the pipeline, in the upper 32 bits. The lower bits count its statements.
-    request_position: u64,
 }
 
 /// The state of a stream between requests.
@@ -101,7 +99,6 @@ impl<'r> HranaStream<'r> {
             rejection: None,
             is_closed: false,
             is_closed_next: false,
-            request_position: 0,
         }
     }
 
@@ -124,8 +121,18 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Ends the HTTP request. See [`Session::finish_keyed_request`] for the errors.
-    pub async fn finish(&mut self) -> Result<(), Error> {
+    pub async fn finish(&mut self) -> Result<(), AttemptError> {
         self.session.finish_keyed_request().await
+    }
+
+    /// Returns the state of the stream's session.
+    pub fn session_state(&self) -> &SessionState {
+        &self.session.state
+    }
+
+    /// Returns the SQL that the client has stored on the stream.
+    pub fn stored_sql(&self) -> &StoredSql {
+        &self.stored_sql
     }
 
     /// Returns the baton for the next request; `None` once the stream is closed.
@@ -174,9 +181,6 @@ impl<'r> HranaStream<'r> {
         mut request: StreamRequest,
         out: &mut OutputBuffer,
     ) -> Result<(), HranaError> {
-        self.request_position = self.request_position.wrapping_add(1 << 32);
-        self.session.set_position(self.request_position);
-        self.session.set_precondition(false);
         // Many requests complete without waiting for anything, so let other tasks run now and then.
         coop::consume_budget().await;
         if self.rejection.is_none() {
@@ -219,27 +223,22 @@ impl<'r> HranaStream<'r> {
             }
             StreamRequest::Sequence(text) => {
                 let text = into_text(text)?;
-                // A sequence stops at its first error, so each of its writes depends on the reads before it.
-                let find_last_write = || {
-                    let statements = sql_syntax::split_statements(&text).enumerate();
-                    statements
-                        .filter(|(_, each)| is_write(&sql_syntax::classify(each)))
-                        .fold(0, |_, (index, _)| index)
-                };
-                let last_write = match self.session.keyed {
-                    Some(_) => run_cpu_bound(text.len() as u64, find_last_write),
-                    None => 0,
-                };
-                for (index, statement) in sql_syntax::split_statements(&text).enumerate() {
-                    self.session.set_precondition(index < last_write);
+                let mut skipped_error = None;
+                for statement in sql_syntax::split_statements(&text) {
                     let mut results = ResultWriter::new(ResultFormat::Pipeline);
                     let outcome = self
                         .run_group(vec![ClassifiedStatement::new(statement)], &mut results)
                         .await;
                     // A sequence returns no rows, so it continues even if a statement's rows are unavailable.
-                    if !matches!(outcome, GroupOutcome::Applied) {
-                        results.into_json()?;
+                    match (outcome, results.into_json()) {
+                        (GroupOutcome::Applied, Err(error)) => skipped_error = Some(error),
+                        (_, json) => drop(json?),
                     }
+                }
+                // A sequence stops at its first error. Only the commit of its own transaction therefore proves that
+                // the statements succeeded in the attempt that committed.
+                if let Some(error) = skipped_error.filter(|_| self.session.is_skipping_transaction()) {
+                    return Err(error);
                 }
             }
             StreamRequest::Describe(text) => self.describe(&into_text(text)?, out).await?,
@@ -303,7 +302,7 @@ impl<'r> HranaStream<'r> {
         for (index, statement) in group.into_iter().enumerate() {
             self.session.is_last_request = index + 1 == count;
             self.run_group(vec![statement], &mut results).await;
-            if !results.is_ok(results.outcomes.len() - 1) {
+            if !results.has_succeeded(results.outcomes.len() - 1) {
                 return results.into_json();
             }
         }
@@ -323,16 +322,14 @@ impl<'r> HranaStream<'r> {
         let cost = batch_cost_bytes(&steps);
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
-        let last_conditional_write = steps.iter().rposition(|step| step.0.is_some() && is_write_step(step));
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
             let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
-            self.session.set_position(self.request_position + index as u64);
-            self.session
-                .set_precondition(last_conditional_write.is_some_and(|last| index < last));
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
-                steps.next();
+                if steps.next().as_ref().is_some_and(is_write_step) {
+                    self.session.record_skipped_write();
+                }
                 results.record_skipped();
             } else if is_autocommit && let Some(length) = atomic_block_length(steps.as_slice(), index) {
                 let block = steps.by_ref().take(length).filter_map(|(_, statement)| statement.ok());
@@ -405,17 +402,13 @@ impl<'r> HranaStream<'r> {
             ..SqlRequest::default()
         };
         let served = self.session.run(kind, sql, RowEncoder::default).await;
-        let outcome = match served.map(|served| served.response) {
+        match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
                 add_reply(&reply, &kinds, results)
             }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
-        };
-        if !results.has_succeeded(results.outcomes.len().saturating_sub(1)) {
-            self.session.record_failed_statement();
         }
-        outcome
     }
 
     /// Describes the first statement of `text`.
@@ -471,18 +464,10 @@ fn batch_cost_bytes(steps: &[BatchStep]) -> u64 {
 }
 
 /// A batch step's condition, and its statement or the reason why the statement is invalid.
-type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
+pub type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
 
 fn is_write_step((_, statement): &ValidatedStep) -> bool {
     statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
-}
-
-/// Returns whether a statement of this kind may change the database.
-fn is_write(kind: &StatementKind) -> bool {
-    matches!(
-        kind,
-        StatementKind::Insert | StatementKind::UpdateOrDelete | StatementKind::CreateTemp | StatementKind::Other
-    )
 }
 
 /// Returns how many of `steps` form a block that can run as one atomic request, if they start with such a block.
@@ -492,7 +477,7 @@ fn is_write(kind: &StatementKind) -> bool {
 /// 2. Any number of statements, each conditional on the success of the previous step.
 /// 3. COMMIT, conditional on the success of the previous step.
 /// 4. ROLLBACK, conditional on the COMMIT not having succeeded.
-fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<usize> {
+pub fn atomic_block_length(steps: &[ValidatedStep], first_index: usize) -> Option<usize> {
     let kind = |offset: usize| Some(&steps.get(offset)?.1.as_ref().ok()?.kind);
     let has_condition = |offset: usize, expected: StepCondition| {
         let condition = steps.get(offset).and_then(|(condition, _)| condition.as_ref());

@@ -748,11 +748,7 @@ fn reply_without_an_outcome_reports_every_step_as_unknown() {
         let to_code = |step: Option<Result<(), HranaError>>| step.map(|step| step.err().map(|error| error.code));
         (outcome, results.outcomes.into_iter().map(to_code).collect::<Vec<_>>())
     };
-    for code in [
-        protocol::request::REPLY_NOT_KEPT,
-        service::OUTCOME_UNKNOWN,
-        service::KEY_EXPIRED,
-    ] {
+    for code in [protocol::request::REPLY_NOT_KEPT, protocol::request::KEY_EXPIRED] {
         let (outcome, steps) = add(code);
         assert!(matches!(outcome, GroupOutcome::Unknown(_)));
         assert_eq!(steps, [Some(Some("TRANSACTION_UNKNOWN")); 3]);

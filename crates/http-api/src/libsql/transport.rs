@@ -1,10 +1,8 @@
 //! Reads the HTTP requests and builds the HTTP responses that all versions of the libSQL protocol share.
 
-use bytes::Bytes;
 use hyper::StatusCode;
-use protocol::request::KeyOrigin;
-use service::session::KeyedRequest;
-use service::{Error, FailureKind, WriteOutcome};
+use net::BoxFuture;
+use service::session::{AttemptError, KeyedRequest};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::libsql::message::HranaProtocolError;
@@ -15,18 +13,33 @@ use crate::response::{ApiResponse, Payload};
 /// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
 pub(super) const JSON_CONTENT_TYPE: &str = "application/json";
 
-/// Reads the body of a request. If the request has an idempotency key, also returns a [`KeyedRequest`] that tracks the
-/// progress of this attempt.
-pub(super) async fn read_keyed_body(
-    request: &mut ApiRequest,
-) -> Result<(Bytes, Option<Box<KeyedRequest>>), Box<ApiResponse>> {
-    let body = request.read_body().await.map_err(Box::new)?;
-    let key = parse_idempotency_key(&request.headers, || xxh3_64(&body))?;
-    let keyed = match key.and_then(|key| key.origin) {
-        Some(KeyOrigin::Client(key)) => Some(start_keyed_request(&request.headers, key)),
-        _ => None,
+/// The state of an attempt, if the request has an idempotency key.
+pub(super) type Keyed = Option<Box<KeyedRequest>>;
+
+/// Runs the statements in the body of a request.
+pub(super) type BodyHandler =
+    for<'r> fn(&'r ApiRequest, &'r [u8], Keyed) -> BoxFuture<'r, Result<ApiResponse, AttemptError>>;
+
+/// Reads the body of a request, and passes it to `handler`.
+pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler) -> ApiResponse {
+    let body = match request.read_body().await {
+        Ok(body) => body,
+        Err(response) => return response,
     };
-    Ok((body, keyed))
+    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body));
+    let keyed = match key.and_then(|key| start_keyed_request(&request.headers, key)) {
+        Ok(keyed) => keyed,
+        Err(response) => return *response,
+    };
+    let handled = match (handler(request, &body, keyed.clone()).await, keyed) {
+        // The results so far belong to a transaction that did not commit, so build the response again without them.
+        (Err(AttemptError::CommittedEarlier), Some(mut keyed)) => {
+            keyed.skip_committed_transaction();
+            handler(request, &body, Some(keyed)).await
+        }
+        (handled, _) => handled,
+    };
+    handled.unwrap_or_else(failed_attempt_response)
 }
 
 pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {
@@ -45,21 +58,15 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
     )
 }
 
-/// Returns the error response for a request with an idempotency key that failed before all of its statements had run.
-/// After status 502, 503 or 504, the client can resend the request to continue it. Status 503 also means that this
-/// attempt had no effect.
-pub(super) fn incomplete_request_response(error: Error) -> ApiResponse {
-    match error.outcome() {
-        // The cluster became unavailable between two statements. Use 504, because 502 would suggest that a statement
-        // was in progress and may have crashed a node.
-        WriteOutcome::Rejected if error.kind() == FailureKind::Failed => {
-            let error = HranaError::new("TRANSACTION_UNKNOWN", error.message);
-            error_response(StatusCode::GATEWAY_TIMEOUT, &error)
-        }
-        WriteOutcome::NotAppended => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into()),
-        WriteOutcome::Unknown => error_response(StatusCode::BAD_GATEWAY, &error.into()),
-        WriteOutcome::Rejected => error_response(StatusCode::UNPROCESSABLE_ENTITY, &error.into()),
-    }
+/// Returns the response for a request with an idempotency key that failed as a whole.
+fn failed_attempt_response(error: AttemptError) -> ApiResponse {
+    let status = match error {
+        AttemptError::NoEffect(_) => StatusCode::SERVICE_UNAVAILABLE,
+        AttemptError::Unavailable(_) => StatusCode::GATEWAY_TIMEOUT,
+        AttemptError::NodeFailed(_) => StatusCode::BAD_GATEWAY,
+        AttemptError::Undeterminable(_) | AttemptError::CommittedEarlier => StatusCode::UNPROCESSABLE_ENTITY,
+    };
+    error_response(status, &error.into_error().into())
 }
 
 /// Returns the response for a request that failed as a whole. The message appears in both `error` and `message`,

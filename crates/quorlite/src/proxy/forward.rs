@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use client::{AttemptFailure, NodePool, Retry, TransportError};
@@ -58,9 +58,9 @@ pub struct Forwarder {
     is_loopback: bool,
     /// One permit per available byte of [`TOTAL_BUFFER_BYTES_MAX`].
     buffer_budget: Arc<Semaphore>,
-    /// A random prefix that is generated at startup. Each idempotency key consists of this prefix and the next value of
+    /// A random number that is generated at startup. Each idempotency key contains its sum with the next value of
     /// `key_counter`, which makes keys unique across proxy processes.
-    key_prefix: String,
+    key_base: u128,
     key_counter: AtomicU64,
 }
 
@@ -74,13 +74,13 @@ impl Forwarder {
     pub fn new(nodes: Arc<NodePool>, retry_timeout: Duration, is_loopback: bool) -> anyhow::Result<Self> {
         let mut random = [0; 16];
         let filled = ring::rand::SystemRandom::new().fill(&mut random);
-        filled.map_err(|_| anyhow::anyhow!("could not generate a random idempotency key prefix"))?;
+        filled.map_err(|_| anyhow::anyhow!("could not generate a random idempotency key"))?;
         Ok(Self {
             nodes,
             retry_timeout,
             is_loopback,
             buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
-            key_prefix: format!("proxy-{:032x}", u128::from_le_bytes(random)),
+            key_base: u128::from_le_bytes(random),
             key_counter: AtomicU64::new(0),
         })
     }
@@ -119,12 +119,20 @@ impl Forwarder {
         }
     }
 
-    /// Returns a new idempotency key and a recent log index. Returns `None` if no log index is known, in which case the
-    /// nodes may not support idempotency keys.
-    fn generate_key(&self) -> Option<(HeaderValue, u64)> {
+    /// Returns a new idempotency key and, if one is known, a recent log index. Returns `None` if the nodes may not
+    /// support idempotency keys.
+    ///
+    /// The key is a version 7 UUID. Without a log index, a node uses its timestamp to detect that the key has expired.
+    fn generate_key(&self) -> Option<(HeaderValue, Option<u64>)> {
+        if !self.nodes.supports_idempotency_keys() {
+            return None;
+        }
         let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
-        let key = HeaderValue::try_from(format!("{}-{number}", self.key_prefix));
-        key.ok().zip(self.nodes.recent_log_index())
+        let unique = format!("{:032x}", self.key_base.wrapping_add(number.into()));
+        let now = format!("{:012x}", UNIX_EPOCH.elapsed().unwrap_or_default().as_millis());
+        let (high, middle, low) = (&unique[14..17], &unique[17..20], &unique[20..]);
+        let key = HeaderValue::try_from(format!("{}-{}-7{high}-8{middle}-{low}", &now[..8], &now[8..]));
+        Some((key.ok()?, self.nodes.recent_log_index()))
     }
 
     /// Sends `request` repeatedly until a node returns a response that needs no retry, or until `retry` allows no
@@ -154,7 +162,9 @@ impl Forwarder {
             match retry.next_delay(failure).filter(|_| request.is_buffered) {
                 Some(delay) => tokio::time::sleep(delay).await,
                 // This attempt had no effect, but an earlier one may have.
-                None if failure == AttemptFailure::NoEffect && retry.may_have_taken_effect() => {
+                None if failure == AttemptFailure::NoEffect
+                    && (retry.may_have_taken_effect() || request.is_resent_by_client()) =>
+                {
                     return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
                 }
                 None => return response,

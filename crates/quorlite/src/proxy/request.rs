@@ -42,6 +42,8 @@ static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-si
 ///
 /// The header also prevents a follower from resending the request, so that the proxy can count all attempts.
 static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
+/// The header that carries the number of earlier attempts, so that a node can tell which attempt is the latest.
+static ATTEMPT_NUMBER_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt-number");
 
 /// The libSQL endpoints that run statements.
 const LIBSQL_PATHS: [&str; 6] = [
@@ -74,13 +76,13 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the
-    /// request needs an idempotency key and has none, `generate_key` provides the key and a recent log index, or `None`
-    /// if the nodes may not support keys.
+    /// request needs an idempotency key and has none, `generate_key` provides the key and, if one is known, a recent log
+    /// index. It returns `None` if the nodes may not support keys.
     pub async fn read(
         mut head: Parts,
         body: Incoming,
         budget: &Arc<Semaphore>,
-        generate_key: impl FnOnce() -> Option<(HeaderValue, u64)>,
+        generate_key: impl FnOnce() -> Option<(HeaderValue, Option<u64>)>,
     ) -> Result<PendingRequest, hyper::Error> {
         let mut policy = choose_retry_policy(&head);
         let is_websocket = is_websocket_upgrade(&head);
@@ -93,7 +95,8 @@ impl PendingRequest {
             policy = RetryPolicy::IfNoEffect;
             if let Some((key, index)) = generate_key() {
                 head.headers.insert(PROXY_KEY_HEADER.clone(), key);
-                head.headers.insert(KEY_SINCE_HEADER.clone(), index.into());
+                head.headers
+                    .extend(index.map(|index| (KEY_SINCE_HEADER.clone(), HeaderValue::from(index))));
                 policy = RetryPolicy::WithPrivateKey;
             }
         }
@@ -132,12 +135,21 @@ impl PendingRequest {
                 (false, false) => "first",
             };
             headers.insert(ATTEMPT_HEADER.clone(), HeaderValue::from_static(attempt));
+            headers.insert(ATTEMPT_NUMBER_HEADER.clone(), retry.failed_attempts().into());
         }
         let Some(rest) = self.rest.take() else {
             return (headers, self.buffered.clone().into());
         };
         let frames = stream::iter([Ok(Frame::data(self.buffered.clone()))]).chain(BodyStream::new(rest));
         (headers, reqwest::Body::wrap(StreamBody::new(frames)))
+    }
+
+    /// Returns whether the client has marked the request as a resend, so that its earlier attempt may have taken effect.
+    pub fn is_resent_by_client(&self) -> bool {
+        self.head
+            .headers
+            .get(&ATTEMPT_HEADER)
+            .is_some_and(|attempt| attempt != "first")
     }
 
     /// Returns the path, without its leading slash, and the query string to send to a node. The `redirect` parameter is
@@ -189,7 +201,10 @@ fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     let has_parameter = |wanted: &str| form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == wanted);
     let is_write = path.starts_with("/db/request") || (path.starts_with("/db/execute") && !has_parameter("queue"));
     let runs_statements = is_write || path.starts_with("/db/query");
-    if runs_statements && has_parameter("dry_run") {
+    if is_retried_by_client(&head.headers) {
+        // Only one party can count and number the attempts that may have had an effect.
+        RetryPolicy::IfNoEffect
+    } else if runs_statements && has_parameter("dry_run") {
         RetryPolicy::Always
     } else if runs_statements && head.headers.contains_key(SESSION_HEADER) {
         // Even a query needs an idempotency key, because it may run in the session's open transaction.
@@ -205,6 +220,12 @@ fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     } else {
         RetryPolicy::IfNoEffect
     }
+}
+
+/// Returns whether the client implements the retry contract itself: it sends a key and marks its attempts.
+fn is_retried_by_client(headers: &HeaderMap) -> bool {
+    headers.contains_key(&ATTEMPT_HEADER)
+        && (headers.contains_key(&IDEMPOTENCY_KEY_HEADER) || headers.contains_key(&PROXY_KEY_HEADER))
 }
 
 fn is_websocket_upgrade(head: &Parts) -> bool {
@@ -233,14 +254,13 @@ pub fn remove_hop_by_hop_headers(headers: &mut HeaderMap) {
 fn upstream_headers(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     remove_hop_by_hop_headers(&mut headers);
-    for name in [
-        &header::HOST,
-        &CONTENT_LENGTH,
-        &EXPECT,
-        &PROXY_KEY_HEADER,
-        &ATTEMPT_HEADER,
-    ] {
+    for name in [&header::HOST, &CONTENT_LENGTH, &EXPECT] {
         headers.remove(name);
+    }
+    if !is_retried_by_client(&headers) {
+        for name in [&PROXY_KEY_HEADER, &ATTEMPT_HEADER, &ATTEMPT_NUMBER_HEADER] {
+            headers.remove(name);
+        }
     }
     headers
 }

@@ -330,6 +330,23 @@ fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
 }
 
 #[test]
+fn retries_need_only_the_query_and_execute_permissions() {
+    let mut users = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"[{"username": "*", "perms": ["ready", "query", "execute"]}]"#;
+    users.write_all(text.as_bytes()).unwrap();
+    let node = Node::start_with(&["-auth", users.path().to_str().unwrap()]);
+    send_request(&node.http_address(), "POST /db/execute", "[\"CREATE TABLE t (n)\"]");
+    let (relay, requests) = start_response_dropping_relay(node.port, 1);
+    let proxy = Proxy::start(relay, "127.0.0.1:0");
+    let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT);
+    assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    let resend = requests.lock().unwrap()[1].clone();
+    assert!(resend.contains("x-quorlite-attempt-number: 1"), "{resend}");
+    let (_, response) = send_request(&proxy.address, "POST /db/query", "[\"SELECT count(*) FROM t\"]");
+    assert!(response.contains("[[1]]"), "{response}");
+}
+
+#[test]
 fn the_largest_libsql_request_is_retried() {
     let node = Node::start();
     node.execute("CREATE TABLE t (n)");

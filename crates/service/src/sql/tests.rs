@@ -1,29 +1,6 @@
-//! Tests which PRAGMAs are blocked, and how the outcome of a write is resolved.
-
-use futures_util::future::try_join_all;
-use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
+//! Tests which PRAGMAs are blocked.
 
 use super::is_blocked_pragma;
-use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use crate::{Caller, FailureKind, Service};
-
-#[tokio::test]
-async fn aborted_write_is_not_reported_as_applied_after_its_reply_is_evicted() {
-    let single = SingleNode::start(Service::new(test_options())).await;
-    let make_key = |series_id, sequence| IdempotencyKey {
-        origin: Some(KeyOrigin::Forward(ForwardKey {
-            series_id,
-            sequence,
-            ..ForwardKey::default()
-        })),
-    };
-    let caller = Caller::internal(TEST_TIMEOUT);
-    assert_eq!(single.service.resolve_write(&caller, make_key(1, 1)).await, Ok(None));
-    let others = (1..=1024).map(|sequence| single.service.resolve_write(&caller, make_key(2, sequence)));
-    try_join_all(others).await.unwrap();
-    let resolved = single.service.resolve_write(&caller, make_key(1, 1)).await;
-    assert_eq!(resolved.map_err(|error| error.kind()), Err(FailureKind::Unknown));
-}
 
 #[test]
 fn disallowed_pragmas_are_blocked() {

@@ -16,7 +16,7 @@ use auth::Permission;
 use store::node::transaction::InteractiveTransaction;
 use tracing::warn;
 
-use super::{OpenTransaction, TransactionEnd, Transactions, aborted_error, is_read_only};
+use super::{BeginAttempt, OpenTransaction, TransactionEnd, Transactions, aborted_error, is_read_only};
 use crate::{Caller, Error, FailureKind};
 
 /// How long a transaction must have been idle before a new transaction can evict it.
@@ -45,6 +45,7 @@ impl Transactions {
         open_max: usize,
         id: u128,
         transaction: InteractiveTransaction,
+        attempt: Option<BeginAttempt>,
     ) -> Result<bool, Error> {
         let _admission = self.admission.lock().unwrap_or_else(PoisonError::into_inner);
         let evict_one = || {
@@ -54,7 +55,7 @@ impl Transactions {
         };
         // Check for a free slot again, because a candidate may have ended before it could be evicted.
         if self.has_free_slot(caller, open_max) || evict_one() || self.has_free_slot(caller, open_max) {
-            return Ok(self.insert(caller, id, transaction));
+            return Ok(self.insert(caller, id, transaction, attempt));
         }
         Err(too_many_transactions_error())
     }

@@ -253,8 +253,7 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
             i64::MAX
         );
-        if query_text(connection, &max_rowid_query)?.is_some()
-            && !connection::is_autoincrement_table(&connection, &name)
+        if query_text(connection, &max_rowid_query)?.is_some() && !connection::is_autoincrement_table(connection, &name)
         {
             return Err(Error::InvalidDatabase(format!(
                 "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random; change the \

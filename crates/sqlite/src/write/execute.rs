@@ -464,8 +464,7 @@ impl<'a> EntryExecutor<'a> {
         let reply = match request_error {
             None => WriteReply {
                 outcomes: self.outcomes,
-                error: None,
-                index: 0,
+                ..WriteReply::default()
             },
             Some(reply) => {
                 self.effect_hash.add_request_failure();

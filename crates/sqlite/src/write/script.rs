@@ -394,8 +394,7 @@ impl<'a> ScriptRun<'a> {
 fn build_reply(outcome: Option<StatementResult>) -> WriteReply {
     WriteReply {
         outcomes: outcome.into_iter().collect(),
-        error: None,
-        index: 0,
+        ..WriteReply::default()
     }
 }
 

@@ -420,8 +420,7 @@ impl DatabaseWriter {
             has_node_local_rows: false,
             reply: WriteReply {
                 outcomes,
-                error: None,
-                index: 0,
+                ..WriteReply::default()
             },
             effect: effect_hash.finish(),
         })

@@ -40,7 +40,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use prost::Message;
 use protocol::fault;
-use protocol::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, REPLY_NOT_KEPT, WriteReply};
+use protocol::request::{
+    ClientKey, ForwardKey, IdempotencyKey, KEY_EXPIRED, KEY_REUSED, KeyOrigin, REPLY_NOT_KEPT, WriteReply,
+};
 use sqlite::{DatabaseWriter, Error};
 use sqlite::{StoredKey, StoredReply, StoredWindow};
 
@@ -58,6 +60,7 @@ const FORWARD_REPLIES_MAX: usize = 1024;
 const REPLY_NOT_STORED_MESSAGE: &str =
     "this request was already executed, but its response is not stored; check the data to see whether it succeeded";
 const RESULTS_TOO_LARGE_REASON: &str = "its results are too large to store for a retry";
+const OTHER_ATTEMPT_REASON: &str = "another attempt of the request received its results";
 const KEY_TOO_OLD_MESSAGE: &str =
     "could not determine whether this request was applied: its idempotency key is too old";
 
@@ -209,7 +212,7 @@ impl IdempotencyKeys {
     fn check_forward_key(&self, index: u64, key: &ForwardKey) -> KeyLookup {
         let window = self.windows.get(&(key.incarnation, key.series_id));
         if window.is_some_and(|window| key.sequence + WINDOW_SIZE <= window.highest) {
-            return reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown");
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED);
         }
         if window.is_some_and(|window| is_sequence_applied(window, key.sequence)) {
             let known = self
@@ -224,7 +227,7 @@ impl IdempotencyKeys {
         }
         // The bit is not set, but an earlier attempt may have been recorded in a window that has since been evicted.
         if key.issued_at < self.windows_complete_since() {
-            return reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown");
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED);
         }
         KeyLookup::New
     }
@@ -348,16 +351,20 @@ fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
 fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
     let Some(stored) = writer.find_key(&key.key)? else {
         return Ok(if may_have_been_evicted(writer, key)? {
-            reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown")
+            reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED)
         } else {
             KeyLookup::New
         });
     };
     if stored.body_hash != key.body_hash {
-        return Ok(reject_write(index, KEY_REUSED_MESSAGE, "key_reused"));
+        return Ok(reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED));
     }
     let reply = writer.find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
+        // The client has seen the results of this attempt's transaction, which is not the transaction that committed.
+        Some(Ok(reply)) if reply.attempt_id != key.attempt_id => {
+            KeyLookup::Resolved(reply.without_results(OTHER_ATTEMPT_REASON))
+        }
         Some(Ok(reply)) => KeyLookup::Resolved(reply),
         Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
     })
@@ -389,7 +396,11 @@ fn store_client_key(
     };
     writer.store_key(&key.key, &stored)?;
     let bytes_max = nonzero_or(key.bytes_max, DEFAULT_KEYS_BYTES_MAX);
-    store_reply(writer, index, reply, bytes_max / REPLY_BYTES_DIVISOR)?;
+    let reply = WriteReply {
+        attempt_id: key.attempt_id,
+        ..without_timings(reply)
+    };
+    store_reply(writer, index, &reply, bytes_max / REPLY_BYTES_DIVISOR)?;
     let keys_max = (bytes_max - bytes_max / REPLY_BYTES_DIVISOR) / ESTIMATED_KEY_BYTES;
     let age_max_us = i64::try_from(nonzero_or(key.age_max_us, DEFAULT_KEY_AGE_MAX_US)).unwrap_or(i64::MAX);
     let mut first = writer.first_key()?.unwrap_or(stored);
@@ -406,7 +417,7 @@ fn store_client_key(
 }
 
 fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
-    let mut bytes = without_timings(reply).encode_to_vec();
+    let mut bytes = reply.encode_to_vec();
     if bytes.len() > STORED_REPLY_BYTES_MAX {
         bytes = reply.without_results(RESULTS_TOO_LARGE_REASON).encode_to_vec();
     }

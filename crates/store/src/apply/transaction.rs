@@ -16,14 +16,11 @@
 //! ```
 
 use protocol::entry::{AbortTransaction, TransactionCommit};
-use protocol::request::{IdempotencyKey, WriteReply};
+use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
 use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
 
 use crate::apply::idempotency::KeyLookup;
 use crate::apply::{Applier, Entry, EntryOutcome, with_entry_index};
-
-/// Error code for a transaction that was aborted before its COMMIT.
-pub const ABORTED_CODE: &str = "transaction_aborted";
 
 const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
@@ -57,12 +54,8 @@ impl Applier {
         let reply = match self.lookup_key(entry, abort.key.as_ref())? {
             KeyLookup::Resolved(reply) => reply,
             KeyLookup::New => {
-                let message = if abort.note.is_empty() {
-                    ABORTED_MESSAGE
-                } else {
-                    &abort.note
-                };
-                self.store_outcome(entry, abort.key.as_ref(), WriteReply::failed(message, ABORTED_CODE))?
+                let reply = WriteReply::failed(ABORTED_MESSAGE, ABORTED_CODE);
+                self.store_outcome(entry, abort.key.as_ref(), reply)?
             }
         };
         Ok(EntryOutcome::Applied(reply))

@@ -31,13 +31,12 @@ use prost::Message;
 use protocol::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
 use protocol::fault;
 use protocol::request::{
-    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementDescription,
-    StatementResult, WriteReply,
+    IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
+    StatementDescription, StatementResult, WriteReply,
 };
 use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, result_bytes};
 use tokio::time::Instant;
 
-use crate::apply::transaction::ABORTED_CODE;
 use crate::database::run_low_priority;
 use crate::error::{Error, WriteOutcome};
 use crate::node::maintenance::wait_for_transaction_pause;
@@ -85,6 +84,11 @@ pub enum CommitOutcome {
     Aborted,
     /// The COMMIT is so old that its outcome is no longer stored.
     Unknown,
+    /// The transaction had no effect, because another attempt of the same request has committed its own transaction
+    /// with this idempotency key; see [`protocol::request::ClientKey::attempt_id`].
+    CommittedByOtherAttempt,
+    /// The transaction had no effect, because a different request has used its idempotency key.
+    KeyReused,
     /// A deferred foreign key constraint is violated. The transaction remains open.
     ForeignKeyViolation(SqlError),
 }
@@ -202,16 +206,13 @@ impl Node {
         key: IdempotencyKey,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
-        let abort = AbortTransaction {
-            key: Some(key),
-            note: String::new(),
-        };
+        let abort = AbortTransaction { key: Some(key) };
         Box::pin(async move { to_commit_outcome(self.resolve_write_outcome(abort, timeout).await) })
     }
 
     /// Determines the outcome of the write whose idempotency key is in `abort` (leader only). Returns the write's
     /// stored reply. If no reply is stored, ensures that the write never takes effect, and returns a reply with the
-    /// code [`ABORTED_CODE`].
+    /// outcome [`ReplyOutcome::Aborted`].
     pub fn resolve_write_outcome(
         &self,
         mut abort: AbortTransaction,
@@ -277,14 +278,25 @@ fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, 
         true => Error::TransactionAborted(error.to_string()),
         false => error,
     })?;
-    let Some(failure) = &reply.error else {
-        return Ok(CommitOutcome::Committed(reply.index));
-    };
-    match failure.code.as_str() {
-        CONFLICT_CODE => Ok(CommitOutcome::Conflict),
-        ABORTED_CODE => Ok(CommitOutcome::Aborted),
-        "unknown" | "reply_not_kept" => Ok(CommitOutcome::Unknown),
-        _ => Err(Error::TransactionAborted(failure.message.clone())),
+    CommitOutcome::from_reply(&reply)
+}
+
+impl CommitOutcome {
+    /// Returns the outcome that the reply to a COMMIT or abort entry reports.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::TransactionAborted`] if the COMMIT failed for a reason other than a conflict.
+    pub fn from_reply(reply: &WriteReply) -> Result<Self, Error> {
+        match (reply.outcome(), &reply.error) {
+            (_, None) => Ok(Self::Committed(reply.index)),
+            (ReplyOutcome::Summarized, _) => Ok(Self::CommittedByOtherAttempt),
+            (ReplyOutcome::Aborted, _) => Ok(Self::Aborted),
+            (ReplyOutcome::Evicted | ReplyOutcome::KeyExpired, _) => Ok(Self::Unknown),
+            (ReplyOutcome::KeyReused, _) => Ok(Self::KeyReused),
+            (ReplyOutcome::Complete, Some(failure)) if failure.code == CONFLICT_CODE => Ok(Self::Conflict),
+            (ReplyOutcome::Complete, Some(failure)) => Err(Error::TransactionAborted(failure.message.clone())),
+        }
     }
 }
 
@@ -714,6 +726,15 @@ impl InteractiveTransaction {
     /// Returns the values of `last_insert_rowid()`, `changes()` and `total_changes()` after the last statement.
     pub fn counters(&self) -> SessionCounters {
         self.counters
+    }
+
+    /// Returns whether the transaction is open and [`Self::commit`] would not append an entry to the log.
+    pub fn has_only_read(&self) -> bool {
+        match &self.phase {
+            Phase::NotStarted => true,
+            Phase::Open(state) => !state.has_written,
+            Phase::Unsent(_) | Phase::Ended(_) => false,
+        }
     }
 
     /// Returns why the transaction ended, or `None` while it is open.

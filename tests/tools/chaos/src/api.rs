@@ -24,7 +24,7 @@ impl FaultSuite {
             method,
             path,
             body,
-            header: None,
+            headers: &[],
         };
         self.create_connection(node).send(request, REQUEST_TIMEOUT).ok()
     }
@@ -152,7 +152,7 @@ impl FaultSuite {
             method: "POST",
             path: &path,
             body: &body,
-            header: None,
+            headers: &[],
         };
         let name = &self.nodes[node].name;
         let sent = self.create_connection(node).send(request, Duration::from_secs(30));

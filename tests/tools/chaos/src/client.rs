@@ -23,6 +23,9 @@ mod lists;
 mod registers;
 mod transactions;
 
+/// Marks a request whose earlier attempt may have taken effect.
+const RESEND_HEADER: (&str, &str) = ("X-Quorlite-Attempt", "resend");
+
 /// The query parameter that sets the server-side timeout of each request.
 const TIMEOUT_PARAMETER: &str = "timeout=1s";
 
@@ -194,7 +197,7 @@ impl WorkloadClient {
             node,
             "/db/execute",
             &workload::write_statements(id, effect),
-            Some(&idempotency_key(id)),
+            &[("Idempotency-Key", &idempotency_key(id)), RESEND_HEADER],
         );
         let AttemptResult::Completed(done) = again else { return };
         self.round.suite.counts.add("idempotency keys replayed");
@@ -222,7 +225,9 @@ impl WorkloadClient {
             } else {
                 self.pick_node()
             };
-            match self.send_once(node, path, statements, sent_key) {
+            let mut headers = Vec::from_iter(sent_key.map(|key| ("Idempotency-Key", key)));
+            headers.extend((!is_certain).then_some(RESEND_HEADER));
+            match self.send_once(node, path, statements, &headers) {
                 AttemptResult::Completed(done) => {
                     return AttemptResult::Completed(WriteResponse { is_certain, ..done });
                 }
@@ -239,14 +244,20 @@ impl WorkloadClient {
         }
     }
 
-    fn send_once(&mut self, node: NodeIndex, path: &str, statements: &[Statement], key: Option<&str>) -> AttemptResult {
+    fn send_once(
+        &mut self,
+        node: NodeIndex,
+        path: &str,
+        statements: &[Statement],
+        headers: &[(&str, &str)],
+    ) -> AttemptResult {
         let separator = if path.contains('?') { '&' } else { '?' };
         let path = format!("{path}{separator}{TIMEOUT_PARAMETER}");
         let request = ClientRequest {
             method: "POST",
             path: &path,
             body: &json::encode_request_body(statements),
-            header: key.map(|key| ("Idempotency-Key", key)),
+            headers,
         };
         let response = match self.connections[node].send(request, RESPONSE_TIMEOUT) {
             Ok(response) => response,
@@ -255,7 +266,8 @@ impl WorkloadClient {
         };
         let envelope = Envelope::parse(&response.body);
         match (response.status, envelope, response.index) {
-            (503, ..) => AttemptResult::Rejected,
+            (503, ..) if !headers.contains(&RESEND_HEADER) => AttemptResult::Rejected,
+            (504, ..) if headers.contains(&RESEND_HEADER) => AttemptResult::Unknown,
             (
                 200,
                 Some(Envelope {
@@ -365,7 +377,7 @@ impl WorkloadClient {
             method: "POST",
             path: &path,
             body: &json::encode_request_body(statements),
-            header: None,
+            headers: &[],
         };
         let response = self.connections[node].send(request, RESPONSE_TIMEOUT).ok()?;
         let envelope = Envelope::parse(&response.body).filter(|_| response.status == 200)?;
@@ -397,14 +409,14 @@ impl WorkloadClient {
         } else {
             "/db/execute?atomic=false"
         };
-        if let AttemptResult::Completed(_) = self.send_once(self.preferred_node, path, &statements, None) {
+        if let AttemptResult::Completed(_) = self.send_once(self.preferred_node, path, &statements, &[]) {
             self.round.suite.counts.add("edge case requests");
         }
     }
 
     /// Sends a write that is not recorded in the history. A statement error is reported as a violation.
     fn send_untracked_write(&mut self, statements: &[Statement]) {
-        if let AttemptResult::Completed(done) = self.send_once(self.preferred_node, "/db/execute", statements, None)
+        if let AttemptResult::Completed(done) = self.send_once(self.preferred_node, "/db/execute", statements, &[])
             && let Some(error) = done.envelope.statement_error()
         {
             self.round

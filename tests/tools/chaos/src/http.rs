@@ -43,8 +43,8 @@ pub struct ClientRequest<'r> {
     pub path: &'r str,
     /// The body.
     pub body: &'r str,
-    /// The name and value of an additional header.
-    pub header: Option<(&'r str, &'r str)>,
+    /// The names and values of additional headers.
+    pub headers: &'r [(&'r str, &'r str)],
 }
 
 /// A connection to one address, opened on demand.
@@ -92,7 +92,7 @@ impl HttpConnection {
             method: "GET",
             path,
             body: "",
-            header: None,
+            headers: &[],
         };
         let Some((200, ResponseHeaders { is_chunked: true, .. })) =
             self.send_and_read_headers(&mut stream, request, deadline)
@@ -155,11 +155,13 @@ impl HttpConnection {
             method,
             path,
             body,
-            header,
+            headers,
         } = request;
-        let header = header
+        let lines: Vec<_> = headers
+            .iter()
             .map(|(name, value)| format!("{name}: {value}\r\n"))
-            .unwrap_or_default();
+            .collect();
+        let header = lines.concat();
         let user = self
             .security
             .as_ref()

@@ -437,7 +437,6 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         timings: true,
         application_tables: true,
         session: None,
-        must_log: false,
     };
     let load = operation::FinishLoadRequest {
         load_id: 5,

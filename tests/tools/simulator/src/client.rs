@@ -66,6 +66,8 @@ pub struct SimClient {
     list_transaction_count: u64,
     /// Whether the last response came from a leader whose database may be corrupt.
     is_reply_untrusted: bool,
+    /// Whether an earlier attempt of the write that is being sent has an unknown outcome.
+    is_resending: bool,
 }
 
 /// The result of one attempt to send a write.
@@ -115,6 +117,7 @@ impl SimClient {
             register_values: BTreeMap::new(),
             list_transaction_count: 0,
             is_reply_untrusted: false,
+            is_resending: false,
         }
     }
 
@@ -265,8 +268,12 @@ impl SimClient {
             } else {
                 self.pick_machine()
             };
-            let sent = self.attempt_write(machine, statements.clone(), (kind, true), key.clone());
-            match sent.await {
+            self.is_resending = !is_certain;
+            let sent = self
+                .attempt_write(machine, statements.clone(), (kind, true), key.clone())
+                .await;
+            self.is_resending = false;
+            match sent {
                 AttemptResult::Done(reply) => return RetryResult::Done { reply, is_certain },
                 AttemptResult::Untrusted(reply) => {
                     self.is_reply_untrusted = true;
@@ -317,6 +324,8 @@ impl SimClient {
             return AttemptResult::Unknown;
         }
         match result {
+            // A resend over HTTP has failed, and has made sure that no attempt takes effect.
+            Ok(reply) if reply.outcome() == protocol::request::ReplyOutcome::Aborted => AttemptResult::Rejected,
             Ok(reply) => {
                 self.leader_hint = machine;
                 if may_be_corrupt || self.world.machines[machine].may_be_corrupt() {

@@ -325,8 +325,7 @@ fn encode_reply(style: ResponseStyle, outcomes: Vec<StatementResult>, tail: &Res
     results
         .write_reply(&WriteReply {
             outcomes,
-            error: None,
-            index: 0,
+            ..WriteReply::default()
         })
         .unwrap();
     finish_to_string(results, tail)

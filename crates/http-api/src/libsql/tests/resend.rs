@@ -1,7 +1,7 @@
-//! Sends the same request several times with one idempotency key, as `quorlite proxy` does.
+//! Tests the retry contract: sends the same request several times with one idempotency key.
 //!
-//! Each attempt is labeled `first`, `resend` or `resolve` (which only returns stored results). Sending `first` after
-//! `resend` simulates a node that was paused and processes the original request late.
+//! Each attempt is labeled `first`, `resend` or `resolve` (which only returns stored results), optionally followed by
+//! its number. Sending `first` after `resend` simulates a node that was frozen and processes the original request late.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -23,7 +23,12 @@ async fn read_values(server: &TestServer) -> Value {
 
 /// Sends one attempt of a request. Returns the status and the first line of the body.
 async fn send_attempt(server: &TestServer, path: &str, key: &str, attempt: &str, body: &Value) -> (u16, Value) {
-    let headers = [("x-quorlite-proxy-key", key), ("x-quorlite-attempt", attempt)];
+    let (attempt, number) = attempt.split_once(' ').unwrap_or((attempt, "0"));
+    let headers = [
+        ("idempotency-key", key),
+        ("x-quorlite-attempt", attempt),
+        ("x-quorlite-attempt-number", number),
+    ];
     let response = server.send(Method::POST, path, &headers, &body.to_string()).await;
     let first_line = response.body.lines().next().unwrap();
     (response.status, serde_json::from_str(first_line).unwrap())
@@ -42,33 +47,158 @@ fn result_types(response: &Value) -> Vec<&str> {
     results.iter().map(|result| result["type"].as_str().unwrap()).collect()
 }
 
+/// Returns a pipeline with one request for each statement of `script`.
+fn make_pipeline(script: &str) -> Value {
+    json!({ "requests": script.split("; ").map(execute).collect::<Vec<_>>() })
+}
+
+fn make_batch(steps: &[Value]) -> Value {
+    json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] })
+}
+
+fn if_ok(sql: &str, step: usize) -> Value {
+    batch_step(sql, json!({ "type": "ok", "step": step }))
+}
+
+/// Returns the error code of each result, or `ok`.
+fn result_codes(response: &Value) -> Vec<&str> {
+    let results = response["results"].as_array().unwrap().iter();
+    results
+        .map(|result| result["error"]["code"].as_str().unwrap_or("ok"))
+        .collect()
+}
+
+fn last_log_index(server: &TestServer) -> u64 {
+    server.service().status().unwrap().committed
+}
+
+fn assert_undeterminable((status, response): (u16, Value)) {
+    assert_eq!(
+        (status, response["code"].as_str()),
+        (422, Some("TRANSACTION_UNKNOWN")),
+        "{response}"
+    );
+}
+
 #[tokio::test]
 async fn every_attempt_returns_the_same_results_and_writes_once() {
     let server = start_server().await;
     let insert = "INSERT INTO t VALUES(1)";
-    let pipeline = json!({ "requests": [
-        execute("INSERT INTO t VALUES(1) RETURNING rowid, random()"),
-        execute("INSERT INTO missing VALUES(0)"),
-        { "type": "sequence", "sql": "INSERT INTO t VALUES(1); SELECT 1; INSERT INTO t VALUES(1)" },
-        make_transaction_batch(insert, &[insert, insert], insert)[0],
+    let returning = make_pipeline("SELECT 1; INSERT INTO t VALUES(1) RETURNING rowid, random()");
+    let atomic = make_transaction_batch("PRAGMA foreign_keys=off", &[insert, insert], "PRAGMA foreign_keys=on");
+    let stored = json!({ "requests": [
+        { "type": "store_sql", "sql_id": 1, "sql": insert },
+        { "type": "execute", "stmt": { "sql_id": 1 } },
     ]});
-    let batch = json!({ "batch": { "steps": [batch_step(insert, Value::Null), batch_step(insert, Value::Null)] } });
+    let batch = json!({ "batch": { "steps": [batch_step("SELECT 1", Value::Null), if_ok(insert, 0)] } });
     let requests = [
-        ("/v2/pipeline", pipeline, 7),
-        ("/v3/cursor", batch.clone(), 2),
-        ("/v1/batch", batch, 2),
+        ("/v2/pipeline", returning, 1),
+        ("/v2/pipeline", json!({ "requests": atomic }), 2),
+        ("/v3/pipeline", stored, 1),
+        ("/v3/cursor", batch.clone(), 1),
+        ("/v1/batch", batch, 1),
         ("/v1/execute", json!({ "stmt": { "sql": insert } }), 1),
         ("/", json!({ "statements": [insert, insert] }), 2),
+        ("/db/execute", json!([insert, insert]), 2),
     ];
-    for (path, body, rows) in requests {
-        let first = send_attempt(&server, path, path, "first", &body).await;
-        assert_eq!(first.0, 200, "{path}: {}", first.1);
-        for attempt in ["resend", "resend", "first"] {
-            assert_eq!(send_attempt(&server, path, path, attempt, &body).await, first, "{path}");
+    for (number, (path, body, rows)) in requests.into_iter().enumerate() {
+        for attempts in [["first", "resend", "resend"], ["resend", "resend", "first"]] {
+            let key = format!("{number}-{}", attempts[0]);
+            let expected = send_attempt(&server, path, &key, attempts[0], &body).await;
+            assert_eq!(expected.0, 200, "{path}: {}", expected.1);
+            for attempt in &attempts[1..] {
+                assert_eq!(
+                    send_attempt(&server, path, &key, attempt, &body).await,
+                    expected,
+                    "{path}"
+                );
+            }
+            assert_eq!(read_values(&server).await, vec!["1"; rows].join(","), "{path}");
+            execute_sql(&server, "DELETE FROM t", json!([])).await;
         }
-        assert_eq!(read_values(&server).await, vec!["1"; rows].join(","), "{path}");
-        execute_sql(&server, "DELETE FROM t", json!([])).await;
     }
+}
+
+#[tokio::test]
+async fn reads_are_never_logged_and_a_transaction_costs_one_entry() {
+    let server = start_server().await;
+    for (script, entries) in [
+        ("SELECT * FROM t; SELECT * FROM missing", 0),
+        ("BEGIN; SELECT * FROM t; COMMIT", 0),
+        ("BEGIN IMMEDIATE; INSERT INTO t VALUES(1); ROLLBACK", 0),
+        ("SELECT 1; INSERT INTO t VALUES(1)", 1),
+        ("BEGIN; INSERT INTO t VALUES(1); INSERT INTO t VALUES(1); COMMIT", 1),
+    ] {
+        for attempt in ["first", "resend"] {
+            let (before, key) = (last_log_index(&server), format!("{attempt}-{}", script.len()));
+            assert_eq!(
+                send_pipeline(&server, &key, attempt, &make_pipeline(script)).await.0,
+                200
+            );
+            assert_eq!(last_log_index(&server) - before, entries, "{attempt}: {script}");
+        }
+    }
+    let before = last_log_index(&server);
+    for attempt in ["first", "resend", "resolve"] {
+        send_attempt(&server, "/db/request", "read", attempt, &json!(["SELECT 1"])).await;
+    }
+    let mut baton = Value::Null;
+    for (key, sql) in [("a", "BEGIN"), ("b", "INSERT INTO t VALUES(1)"), ("c", "COMMIT")] {
+        let body = json!({ "baton": baton, "requests": [execute(sql)] });
+        baton = send_pipeline(&server, key, "resend", &body).await.1["baton"].clone();
+    }
+    assert_eq!(last_log_index(&server) - before, 1);
+}
+
+#[tokio::test]
+async fn a_request_with_several_entries_runs_only_as_a_first_attempt() {
+    let server = start_server().await;
+    for (key, script) in [
+        ("writes", "INSERT INTO t VALUES(1); INSERT INTO t VALUES(2)"),
+        (
+            "commit",
+            "BEGIN; INSERT INTO t VALUES(1); COMMIT; INSERT INTO t VALUES(2)",
+        ),
+    ] {
+        let (body, before) = (make_pipeline(script), last_log_index(&server));
+        for attempt in ["resend", "resolve"] {
+            assert_undeterminable(send_pipeline(&server, key, attempt, &body).await);
+        }
+        assert_eq!(last_log_index(&server), before);
+        assert_eq!(send_pipeline(&server, key, "first", &body).await.0, 200);
+        // A resend that the client has not marked must not write again either.
+        for attempt in ["resend", "first"] {
+            assert_undeterminable(send_pipeline(&server, key, attempt, &body).await);
+        }
+    }
+    assert_eq!(read_values(&server).await, "1,2,1,2");
+}
+
+#[tokio::test]
+async fn keys_are_separate_for_each_user() {
+    let users = r#"[{"username": "a", "password": "p", "perms": ["query", "execute"]},
+                    {"username": "b", "password": "p", "perms": ["query", "execute"]}]"#;
+    let mut server = TestServer::with_users(users);
+    server.node = Some(service::testing::SingleNode::start(server.service().clone()).await);
+    let [a, b] = ["Basic YTpw", "Basic Yjpw"];
+    let send = async |user: &str, key: &str, path: &str, body: &str| {
+        let headers = [
+            ("authorization", user),
+            ("idempotency-key", key),
+            ("x-quorlite-attempt", "resend"),
+        ];
+        let response = server.send(Method::POST, path, &headers, body).await;
+        assert_eq!(response.status, 200, "{}", response.body);
+        response.body
+    };
+    send(a, "create", "/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let pipeline = make_pipeline("INSERT INTO t VALUES(1)").to_string();
+    for user in [a, b, a, b] {
+        send(user, "native", "/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+        send(user, "libsql", "/v3/pipeline", &pipeline).await;
+    }
+    let count = send(a, "count", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    assert!(count.contains("[[4]]"), "{count}");
 }
 
 #[tokio::test]
@@ -86,42 +216,129 @@ async fn client_key_deduplicates_retries_and_rejects_a_different_request() {
 #[tokio::test]
 async fn a_transaction_within_one_request_commits_once() {
     let server = start_server().await;
-    let script = "BEGIN IMMEDIATE; INSERT INTO t VALUES(1); COMMIT; INSERT INTO t VALUES(2)";
+    let script = "BEGIN IMMEDIATE; INSERT INTO t VALUES(1); COMMIT";
     let body = json!({ "requests": [{ "type": "sequence", "sql": script }, { "type": "close" }] });
-    for attempt in ["first", "resend", "resend"] {
+    for attempt in ["first", "resend", "resend", "resolve"] {
         let (status, response) = send_pipeline(&server, "a", attempt, &body).await;
         assert_eq!((status, result_types(&response)), (200, vec!["ok", "ok"]), "{response}");
     }
-    assert_eq!(read_values(&server).await, "1,2");
-    assert_eq!(send_pipeline(&server, "b", "resend", &body).await.0, 200);
-    assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 422);
-    assert_eq!(read_values(&server).await, "1,2,1,2");
+    assert_eq!(read_values(&server).await, "1");
+    for attempt in ["resend", "first"] {
+        send_pipeline(&server, "b", attempt, &body).await;
+        assert_eq!(read_values(&server).await, "1,1");
+    }
+}
+
+#[tokio::test]
+async fn a_resend_does_not_report_the_results_of_a_transaction_that_did_not_commit() {
+    let server = start_server().await;
+    execute_sql(&server, "CREATE UNIQUE INDEX by_a ON t(a)", json!([])).await;
+    // In the resend's own transaction, the first INSERT would return another value, and the second would fail.
+    for (key, insert) in [
+        ("random", "INSERT INTO t VALUES(random()) RETURNING a"),
+        ("unique", "INSERT INTO t VALUES(1)"),
+    ] {
+        let body = make_pipeline(&format!("BEGIN; {insert}; COMMIT"));
+        assert_eq!(
+            result_codes(&send_pipeline(&server, key, "first", &body).await.1),
+            ["ok"; 3]
+        );
+        let (_, resent) = send_pipeline(&server, key, "resend", &body).await;
+        assert_eq!(result_codes(&resent), ["ok", "RESPONSE_TOO_LARGE", "ok"], "{key}");
+    }
+    assert_eq!(read_values(&server).await.as_str().unwrap().split(',').count(), 2);
+    assert_eq!(server.service().transactions().counts().open, 0);
 }
 
 #[tokio::test]
 async fn delayed_attempt_cannot_apply_a_write_reported_as_skipped() {
     let server = start_server().await;
-    // A read inside a transaction is not logged, so the attempts can take different branches.
-    let steps = [
-        batch_step("BEGIN", Value::Null),
-        batch_step("SELECT * FROM later", Value::Null),
-        batch_step("ROLLBACK", Value::Null),
-        batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 1 })),
+    let (guard, insert) = ("SELECT * FROM later", "INSERT INTO t VALUES(1)");
+    let write = [batch_step(guard, Value::Null), if_ok(insert, 0)];
+    // Without a final ROLLBACK, these steps do not form an atomic batch.
+    let commit = [
+        batch_step("BEGIN CONCURRENT", Value::Null),
+        if_ok(guard, 0),
+        if_ok(insert, 1),
+        if_ok("COMMIT", 2),
     ];
-    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
-    let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
-    let results = &response["results"][0]["response"]["result"]["step_results"];
-    assert!(results[2].is_object() && results[3].is_null(), "{response}");
-    execute_sql(&server, "CREATE TABLE later(a)", json!([])).await;
-    for attempt in ["first", "resend"] {
-        assert_eq!(send_pipeline(&server, "a", attempt, &body).await.0, 422);
+    for (key, steps) in [("write", &write[..]), ("commit", &commit)] {
+        let body = make_batch(steps);
+        let (_, response) = send_pipeline(&server, key, "resend", &body).await;
+        let results = &response["results"][0]["response"]["result"]["step_results"];
+        assert!(results.is_array() && results[steps.len() - 1].is_null(), "{response}");
+        execute_sql(&server, "CREATE TABLE later(a)", json!([])).await;
+        for attempt in ["first", "resend"] {
+            send_pipeline(&server, key, attempt, &body).await;
+        }
+        assert_eq!(read_values(&server).await, "", "{key}");
+        execute_sql(&server, "DROP TABLE later", json!([])).await;
     }
+}
+
+#[tokio::test]
+async fn a_resend_does_not_report_an_applied_write_as_skipped() {
+    let server = start_server().await;
+    execute_sql(&server, "CREATE TABLE old(a)", json!([])).await;
+    let guarded = [batch_step("SELECT * FROM old", Value::Null), if_ok("DROP TABLE old", 0)];
+    let fallback = [
+        batch_step("BEGIN", Value::Null),
+        batch_step("INSERT INTO missing VALUES(1)", Value::Null),
+        batch_step("INSERT INTO t VALUES(2)", json!({ "type": "error", "step": 1 })),
+        batch_step("COMMIT", Value::Null),
+    ];
+    for (key, steps) in [("guarded", &guarded[..]), ("fallback", &fallback)] {
+        assert_eq!(send_pipeline(&server, key, "first", &make_batch(steps)).await.0, 200);
+        assert_undeterminable(send_pipeline(&server, key, "resend", &make_batch(steps)).await);
+    }
+    assert_eq!(read_values(&server).await, "2");
+}
+
+#[tokio::test]
+async fn delayed_attempt_cannot_apply_a_write_that_timed_out_in_the_resend() {
+    let server = start_server().await;
+    let count = "INSERT INTO t WITH c(n) AS (VALUES(1) UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c";
+    let (_, resent) = send_attempt(&server, "/db/execute?db_timeout=10ms", "a", "resend", &json!([count])).await;
+    assert!(resent["results"][0]["error"].is_string(), "{resent}");
+    // This statement would never end if it were executed.
+    let (_, delayed) = send_attempt(&server, "/db/execute", "a", "first", &json!([count])).await;
+    assert_eq!(delayed["code"], "write_discarded", "{delayed}");
+}
+
+#[tokio::test]
+async fn writes_of_a_lost_transaction_do_not_commit_by_themselves() {
+    let server = start_server().await;
+    execute_sql(&server, "CREATE UNIQUE INDEX by_a ON t(a)", json!([])).await;
+    let script = "BEGIN; INSERT OR ROLLBACK INTO t VALUES(1), (1); INSERT INTO t VALUES(2); SAVEPOINT s; \
+                  INSERT INTO t VALUES(3); RELEASE s";
+    let (_, response) = send_attempt(&server, "/v3/pipeline", "a", "first", &make_pipeline(script)).await;
+    assert_eq!(result_codes(&response)[2..5], ["SQLITE_ABORT"; 3]);
     assert_eq!(read_values(&server).await, "");
-    // In the opposite order, the resend must not report that the write was skipped.
-    assert_eq!(send_pipeline(&server, "b", "first", &body).await.0, 200);
-    execute_sql(&server, "DROP TABLE later", json!([])).await;
-    let (status, response) = send_pipeline(&server, "b", "resend", &body).await;
-    assert_eq!((status, &response["code"]), (422, &json!("TRANSACTION_UNKNOWN")));
+}
+
+#[tokio::test]
+async fn a_resent_begin_aborts_earlier_attempts_but_not_later_ones() {
+    let server = start_server().await;
+    let body = make_pipeline("BEGIN IMMEDIATE; INSERT INTO t VALUES(1)");
+    let mut batons = Vec::new();
+    for attempt in ["first", "resend 1", "resend 3"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(result_codes(&response), ["ok", "ok"], "{attempt}");
+        assert_eq!(server.service().transactions().counts().open, 1, "{attempt}");
+        batons.push(response["baton"].clone());
+    }
+    for attempt in ["first", "resend 2"] {
+        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
+        assert_eq!(
+            result_codes(&response),
+            ["TRANSACTION_TIMEOUT", "SQLITE_ABORT"],
+            "{attempt}"
+        );
+    }
+    for (baton, expected) in batons.iter().zip(["error", "error", "ok"]) {
+        let committed = post_pipeline(&server, baton, json!([execute("COMMIT")])).await;
+        assert_eq!(result_types(&committed), [expected]);
+    }
     assert_eq!(read_values(&server).await, "1");
 }
 
@@ -154,7 +371,7 @@ async fn a_resent_commit_reports_its_true_outcome() {
     let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
     assert_eq!(result_types(&response), ["error", "error", "ok"]);
     assert_eq!(response["results"][1]["error"]["code"], "RESPONSE_TOO_LARGE");
-    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 422);
+    assert_eq!(send_pipeline(&server, "a", "first", &body).await.1, response);
     assert_eq!(read_values(&server).await, "1,2");
 }
 
@@ -172,7 +389,8 @@ async fn resolve_attempt_returns_only_stored_results() {
             "{response}"
         );
     }
-    assert_eq!(send_pipeline(&server, "lost", "first", &body).await.0, 422);
+    let (_, delayed) = send_pipeline(&server, "lost", "first", &body).await;
+    assert_eq!(result_codes(&delayed), ["SQLITE_INTERRUPT"]);
     assert_eq!(read_values(&server).await, "1");
 }
 
@@ -183,6 +401,52 @@ async fn a_temporary_failure_stops_the_whole_request() {
         let body = json!({ "requests": [execute(sql), { "type": "close" }] });
         let (status, response) = send_attempt(&server, "/v2/pipeline?timeout=100ms", "a", "first", &body).await;
         assert_eq!((status, &response["code"]), (503, &json!("SQLITE_BUSY")), "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn a_resend_that_cannot_reach_the_log_reports_an_unknown_outcome() {
+    let server = TestServer::without_leader().await;
+    let insert = "INSERT INTO t VALUES(1)";
+    for (path, body, code) in [
+        (
+            "/v2/pipeline?timeout=100ms",
+            make_pipeline(insert),
+            "TRANSACTION_UNKNOWN",
+        ),
+        ("/db/execute?timeout=100ms", json!([insert]), "outcome_unknown"),
+    ] {
+        for attempt in ["resend", "resolve"] {
+            let (status, response) = send_attempt(&server, path, "a", attempt, &body).await;
+            assert_eq!(
+                (status, response["code"].as_str()),
+                (504, Some(code)),
+                "{path} {attempt}"
+            );
+        }
+    }
+    let headers = [("idempotency-key", "a"), ("x-quorlite-attempt", "resend")];
+    assert_eq!(
+        server
+            .send(Method::POST, "/db/execute?queue", &headers, r#"["VACUUM"]"#)
+            .await
+            .status,
+        504
+    );
+}
+
+#[tokio::test]
+async fn invalid_attempt_headers_are_rejected() {
+    let server = TestServer::without_leader().await;
+    for header in [("x-quorlite-attempt", "again"), ("x-quorlite-attempt-number", "-1")] {
+        let response = server
+            .send(Method::POST, "/v2/pipeline", &[("idempotency-key", "a"), header], "{}")
+            .await;
+        assert!(
+            response.status == 400 && response.body.contains("X-Quorlite-Attempt"),
+            "{}",
+            response.body
+        );
     }
 }
 
@@ -201,7 +465,7 @@ async fn a_resent_batch_does_not_take_the_failure_branch_of_a_committed_transact
         batch_step("BEGIN", Value::Null),
         batch_step("INSERT INTO t VALUES(1)", json!({ "type": "ok", "step": 0 })),
         batch_step("COMMIT", json!({ "type": "ok", "step": 1 })),
-        batch_step("INSERT INTO t VALUES('failed')", json!({ "type": "error", "step": 2 })),
+        batch_step("SELECT 'failed'", json!({ "type": "error", "step": 2 })),
     ];
     let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
     for attempt in ["first", "resend"] {
@@ -236,133 +500,13 @@ async fn a_resent_batch_reports_its_true_outcome_if_its_results_were_too_large_t
 }
 
 #[tokio::test]
-async fn resolving_a_partly_applied_request_reports_the_outcome_of_each_statement() {
+async fn a_resent_script_does_not_claim_success_for_statements_that_it_skipped() {
     let server = start_server().await;
-    // Step 2 fails only when the request is resolved. The first attempt therefore ends early, as if its node had failed.
-    let if_resolving = |sql| batch_step(sql, json!({ "type": "error", "step": 2 }));
-    let steps = [
-        batch_step("INSERT INTO t VALUES(1)", Value::Null),
-        batch_step("BEGIN READONLY", Value::Null),
-        batch_step("SELECT 1", Value::Null),
-        batch_step("ROLLBACK", Value::Null),
-        if_resolving("INSERT INTO t VALUES(2)"),
-        if_resolving("BEGIN"),
-        if_resolving("INSERT INTO t VALUES(3)"),
-        if_resolving("COMMIT"),
-    ];
-    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
-    assert_eq!(send_pipeline(&server, "a", "first", &body).await.0, 200);
-    for _ in 0..2 {
-        let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
-        let result = &response["results"][0]["response"]["result"];
-        assert_eq!(result["step_results"][0]["affected_row_count"], 1, "{response}");
-        let codes = [4, 6, 7].map(|step| result["step_errors"][step]["code"].as_str().unwrap());
-        assert_eq!(
-            codes,
-            ["SQLITE_INTERRUPT", "TRANSACTION_TIMEOUT", "TRANSACTION_TIMEOUT"]
-        );
-    }
-    assert_eq!(read_values(&server).await, "1");
-}
-
-#[tokio::test]
-async fn a_read_that_guards_a_write_has_the_same_result_in_every_attempt() {
-    let server = start_server().await;
-    let script = ["SELECT count(*) FROM old", "DROP TABLE old", "INSERT INTO t VALUES(1)"];
-    let steps = [
-        batch_step(script[0], Value::Null),
-        batch_step(script[1], json!({ "type": "ok", "step": 0 })),
-        batch_step(script[2], json!({ "type": "ok", "step": 1 })),
-    ];
-    for (key, request) in [
-        ("batch", json!({ "type": "batch", "batch": { "steps": steps } })),
-        ("sequence", json!({ "type": "sequence", "sql": script.join(";") })),
-    ] {
-        execute_sql(&server, "CREATE TABLE old(a)", json!([])).await;
-        let body = json!({ "requests": [request] });
-        let first = send_pipeline(&server, key, "first", &body).await;
-        for attempt in ["resend", "resolve"] {
-            assert_eq!(send_pipeline(&server, key, attempt, &body).await, first, "{key}");
-        }
-    }
-    assert_eq!(read_values(&server).await, "1,1");
-}
-
-#[tokio::test]
-async fn a_write_after_a_rollback_is_resent() {
-    let server = start_server().await;
-    let script = "BEGIN; INSERT INTO t VALUES(0); ROLLBACK; BEGIN; ROLLBACK; INSERT INTO t VALUES(1); BEGIN";
-    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
-    let mut baton = Value::Null;
-    for attempt in ["first", "resend", "resend"] {
-        let (status, response) = send_pipeline(&server, "a", attempt, &body).await;
-        assert_eq!(status, 200, "{response}");
-        assert_eq!(result_types(&response), ["ok"], "{response}");
-        baton = response["baton"].clone();
-    }
-    post_pipeline(
-        &server,
-        &baton,
-        json!(["INSERT INTO t VALUES(2)", "COMMIT"].map(execute)),
-    )
-    .await;
-    assert_eq!(read_values(&server).await, "1,2");
-}
-
-#[tokio::test]
-async fn a_resend_cannot_commit_a_transaction_that_an_earlier_attempt_rolled_back() {
-    let server = start_server().await;
-    let steps = [
-        batch_step("BEGIN", Value::Null),
-        batch_step("INSERT INTO later VALUES(1)", Value::Null),
-        batch_step("COMMIT", json!({ "type": "ok", "step": 1 })),
-        batch_step(
-            "ROLLBACK",
-            json!({ "type": "not", "cond": { "type": "ok", "step": 2 } }),
-        ),
-        batch_step("CREATE TABLE later(a)", json!({ "type": "ok", "step": 3 })),
-    ];
-    let body = json!({ "requests": [{ "type": "batch", "batch": { "steps": steps } }] });
-    for attempt in ["first", "resend"] {
+    let script = json!({ "type": "sequence", "sql": "BEGIN; INSERT INTO t VALUES(1); INSERT INTO missing VALUES(2)" });
+    let body = json!({ "requests": [script, execute("COMMIT")] });
+    for (attempt, code) in [("first", "SQL_INPUT_ERROR"), ("resend", "RESPONSE_TOO_LARGE")] {
         let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
-        let results = &response["results"][0]["response"]["result"]["step_results"];
-        assert!(results[2].is_null() && results[4].is_object(), "{response}");
-    }
-    let rows = execute_sql(&server, "SELECT * FROM later", json!([])).await;
-    assert_eq!(rows["rows"], json!([]));
-}
-
-#[tokio::test]
-async fn a_resend_writes_nothing_if_a_statement_of_the_committed_transaction_failed() {
-    let server = start_server().await;
-    let rejected_commit = "BEGIN; CREATE TEMP TABLE c(a); COMMIT; INSERT INTO t VALUES(1); DROP TABLE c; COMMIT";
-    let steps = [
-        batch_step("BEGIN", Value::Null),
-        batch_step("INSERT INTO missing VALUES(1)", Value::Null),
-        batch_step("INSERT INTO t VALUES(2)", Value::Null),
-        batch_step("COMMIT", Value::Null),
-        batch_step("DELETE FROM t", json!({ "type": "ok", "step": 1 })),
-    ];
-    for (key, requests) in [
-        ("commit", rejected_commit.split("; ").map(execute).collect()),
-        ("insert", vec![json!({ "type": "batch", "batch": { "steps": steps } })]),
-    ] {
-        let body = json!({ "requests": requests });
-        assert_eq!(send_pipeline(&server, key, "first", &body).await.0, 200);
-        let (status, response) = send_pipeline(&server, key, "resend", &body).await;
-        assert_eq!((status, &response["code"]), (422, &json!("TRANSACTION_UNKNOWN")));
-    }
-    assert_eq!(read_values(&server).await, "1,2");
-}
-
-#[tokio::test]
-async fn a_read_that_guards_a_write_may_use_what_only_readers_support() {
-    let server = start_server().await;
-    let script = "PRAGMA integrity_check; SELECT count(*) FROM dbstat; PRAGMA page_count; INSERT INTO t VALUES(1)";
-    let body = json!({ "requests": [{ "type": "sequence", "sql": script }] });
-    for attempt in ["first", "resend"] {
-        let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
-        assert_eq!(result_types(&response), ["ok"], "{response}");
+        assert_eq!(result_codes(&response), [code, "ok"]);
     }
     assert_eq!(read_values(&server).await, "1");
 }

@@ -31,7 +31,7 @@ fn timestamp_is_extracted_from_uuid_v7_and_ulid_keys() {
 fn parse_key_headers(headers: &[(&HeaderName, &'static str)]) -> Result<Option<ClientKey>, String> {
     let value = |(name, value): &(&HeaderName, &'static str)| ((*name).clone(), HeaderValue::from_static(value));
     let headers: HeaderMap = headers.iter().map(value).collect();
-    let key = parse_idempotency_key(&headers, || 5).map_err(|response| format!("{}", response.status))?;
+    let key = parse_idempotency_key(&headers, None, || 5).map_err(|response| format!("{}", response.status))?;
     Ok(key.and_then(|key| match key.origin {
         Some(KeyOrigin::Client(key)) => Some(key),
         Some(KeyOrigin::Forward(_)) | None => None,

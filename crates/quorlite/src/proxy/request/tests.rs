@@ -45,6 +45,18 @@ fn a_statement_in_a_transaction_is_resent_only_in_a_session() {
 }
 
 #[test]
+fn a_client_that_marks_its_attempts_resends_its_own_requests() {
+    let headers = [
+        ("idempotency-key", "order-17"),
+        ("x-quorlite-attempt", "resend"),
+        ("x-quorlite-attempt-number", "2"),
+    ];
+    let head = make_request_head("POST /v3/pipeline", &headers);
+    assert_eq!(choose_retry_policy(&head), RetryPolicy::IfNoEffect);
+    assert_eq!(upstream_headers(&head.headers), head.headers);
+}
+
+#[test]
 fn hop_by_hop_headers_are_not_forwarded() {
     let head = make_request_head(
         "POST /db/execute",
@@ -52,7 +64,7 @@ fn hop_by_hop_headers_are_not_forwarded() {
             ("host", "localhost:4000"),
             ("connection", "close, x-mine"),
             ("x-mine", "1"),
-            ("x-quorlite-attempt", "first"),
+            ("x-quorlite-attempt-number", "1"),
             ("expect", "100-continue"),
             ("authorization", "Basic YTpi"),
             ("idempotency-key", "order-17"),

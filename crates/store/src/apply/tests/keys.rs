@@ -155,7 +155,7 @@ fn retried_forwarded_write_runs_once() {
     }
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(2), 1, 3, 1))),
-        "unknown"
+        "key_expired"
     );
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(2), 1, 8, 1))),
@@ -198,12 +198,12 @@ fn least_recently_used_forward_key_window_is_evicted() {
     // The window of series 0 was evicted, so the outcome of this write is unknown.
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(0), 0, 1, first))),
-        "unknown"
+        "key_expired"
     );
     fixture.reopen();
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(0), 0, 1, first))),
-        "unknown"
+        "key_expired"
     );
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(1024), 1024, 1, first))),
@@ -224,7 +224,7 @@ fn forward_key_below_the_window_is_rejected() {
     fixture.apply_write(with_forward_key(make_insert(1), 1, 100_000, 1));
     assert_eq!(
         error_code(&fixture.apply_write(with_forward_key(make_insert(1), 1, 10, 1))),
-        "unknown"
+        "key_expired"
     );
     // 99,999 reuses a bit in the ring buffer that belonged to an older sequence number.
     assert_eq!(
@@ -341,7 +341,10 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
     }
     let known = fixture.applier().known_keys();
     assert_eq!((known.since_index, known.since_us), (17, sent(16)));
-    assert_eq!(error_code(&fixture.apply_write(keyed_write_at(31, first))), "unknown");
+    assert_eq!(
+        error_code(&fixture.apply_write(keyed_write_at(31, first))),
+        "key_expired"
+    );
     for (key, expected) in [
         // A client's clock may be up to ten seconds ahead.
         (
@@ -349,7 +352,7 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
                 sent_us: sent(25),
                 ..size_limited("a")
             },
-            "unknown",
+            "key_expired",
         ),
         (
             ClientKey {
@@ -363,7 +366,7 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
                 since_index: 16,
                 ..size_limited("c")
             },
-            "unknown",
+            "key_expired",
         ),
         (
             ClientKey {

@@ -71,7 +71,6 @@ fn make_abort_entry(index: u64, name: &str) -> Entry {
     command_entry(
         index,
         CommandAction::Abort(AbortTransaction {
-            note: String::new(),
             key: Some(client_key(name)),
         }),
     )

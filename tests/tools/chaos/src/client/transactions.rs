@@ -290,11 +290,12 @@ impl WorkloadClient {
         open: Option<&OpenTransaction>,
     ) -> Result<ClientResponse, SendError> {
         let path = format!("{path}?{TIMEOUT_PARAMETER}");
+        let header = open.map(|open| ("X-Quorlite-Transaction", open.token.as_str()));
         let request = ClientRequest {
             method: "POST",
             path: &path,
             body,
-            header: open.map(|open| ("X-Quorlite-Transaction", open.token.as_str())),
+            headers: header.as_slice(),
         };
         let response = self.connections[node].send(request, RESPONSE_TIMEOUT)?;
         if !matches!(response.status, 200 | 409 | 503) {

@@ -12,7 +12,7 @@ const REQUEST: ClientRequest<'_> = ClientRequest {
     method: "POST",
     path: "/db/execute",
     body: "[]",
-    header: Some(("Idempotency-Key", "k")),
+    headers: &[("Idempotency-Key", "k")],
 };
 
 /// Starts a server that sends the next of `responses` on each new connection and then closes the connection. Returns a

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{AttemptResult, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt};
-use crate::front::http::{self, HttpRequest, HttpResponse};
+use crate::front::http::{self, HttpKey, HttpRequest, HttpResponse};
 use crate::history::RecordedRead;
 use crate::linearizability::{RegisterAction, RegisterOperation};
 use crate::machine::RunningNode;
@@ -56,13 +56,17 @@ impl SimClient {
             Some(KeyOrigin::Client(ClientKey { key, .. })) => Some(key),
             Some(KeyOrigin::Forward(_)) | None => None,
         };
-        let response = match self.post_to_any_node(&path, statements, key.as_deref()).await {
+        let is_resend = self.is_resending;
+        let key = key.as_deref().map(|text| HttpKey { text, is_resend });
+        let response = match self.post_to_any_node(&path, statements, key).await {
             HttpOutcome::Response(response) => response,
             HttpOutcome::NotSent => return AttemptResult::Rejected,
             HttpOutcome::NoResponse => return AttemptResult::Unknown,
         };
         match (response.status, response.envelope()) {
-            (503, _) => AttemptResult::Rejected,
+            // A resend must not receive status 503, which would deny that the earlier attempt had an effect.
+            (503, _) if !is_resend => AttemptResult::Rejected,
+            (504, _) if is_resend => AttemptResult::Unknown,
             (200, Some(envelope)) => {
                 let is_untrusted = was_untrusted || is_any_database_corrupt(&self.world);
                 self.interpret_response(&envelope, response.index.unwrap_or(0), is_untrusted)
@@ -88,7 +92,7 @@ impl SimClient {
         };
         match envelope.code.as_deref() {
             Some("not_appended" | "write_discarded") => AttemptResult::Rejected,
-            Some("outcome_unknown" | "unknown") => AttemptResult::Unknown,
+            Some("outcome_unknown" | "key_expired") => AttemptResult::Unknown,
             // The write was applied, but its reply was not stored with the idempotency key, so its results are unknown.
             Some("reply_not_kept") => {
                 self.world.counts.add("replies not stored");
@@ -187,7 +191,12 @@ impl SimClient {
     }
 
     /// Posts statements to a random node.
-    async fn post_to_any_node(&mut self, path: &str, statements: &[Statement], key: Option<&str>) -> HttpOutcome {
+    async fn post_to_any_node(
+        &mut self,
+        path: &str,
+        statements: &[Statement],
+        key: Option<HttpKey<'_>>,
+    ) -> HttpOutcome {
         let machine = self.http_rng.index(self.world.machines.len());
         let result = post_statements(&self.world, machine, (path, statements, key), REQUEST_TIMEOUT).await;
         if let HttpOutcome::Response(response) = &result {
@@ -203,7 +212,7 @@ impl SimClient {
 pub async fn post_statements(
     world: &World,
     machine: MachineId,
-    (path, statements, key): (&str, &[Statement], Option<&str>),
+    (path, statements, key): (&str, &[Statement], Option<HttpKey<'_>>),
     request_timeout: Duration,
 ) -> HttpOutcome {
     let machine = &world.machines[machine];
@@ -250,8 +259,8 @@ pub fn with_body_hash(key: IdempotencyKey, statements: &[Statement]) -> Idempote
 fn reply_from_envelope(envelope: &Envelope, index: u64) -> WriteReply {
     WriteReply {
         outcomes: envelope.results.iter().map(statement_result_from_json).collect(),
-        error: None,
         index,
+        ..WriteReply::default()
     }
 }
 

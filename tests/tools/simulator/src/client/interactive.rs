@@ -319,6 +319,10 @@ impl SimClient {
             CommitOutcome::Conflict => ("conflicts at COMMIT", TransactionOutcome::Rejected),
             CommitOutcome::Aborted => ("aborted transactions", TransactionOutcome::Rejected),
             CommitOutcome::Unknown => ("transactions with unknown outcome", TransactionOutcome::Unknown),
+            CommitOutcome::CommittedByOtherAttempt | CommitOutcome::KeyReused => {
+                self.world.fail("two transactions used the same key".to_owned());
+                return TransactionOutcome::Unknown;
+            }
             CommitOutcome::ForeignKeyViolation(text) => {
                 self.world.fail(format!("a COMMIT was rejected: {text}"));
                 return TransactionOutcome::Unknown;

@@ -14,9 +14,18 @@ pub struct HttpRequest<'r> {
     /// The URL path, including the query string.
     pub path: &'r str,
     /// The idempotency key.
-    pub key: Option<&'r str>,
+    pub key: Option<HttpKey<'r>>,
     /// The JSON body.
     pub body: &'r str,
+}
+
+/// The idempotency key of a request.
+#[derive(Debug, Clone, Copy)]
+pub struct HttpKey<'r> {
+    /// The key itself.
+    pub text: &'r str,
+    /// Whether to mark the request as a resend, because an earlier attempt may have taken effect.
+    pub is_resend: bool,
 }
 
 /// A complete HTTP response.
@@ -43,7 +52,14 @@ impl HttpResponse {
 pub async fn post(front: &Frontend, request: HttpRequest<'_>) -> Option<HttpResponse> {
     let mut stream = front.connect();
     let HttpRequest { path, key, body } = request;
-    let key = key.map(|key| format!("Idempotency-Key: {key}\r\n")).unwrap_or_default();
+    let key = key.map_or(String::new(), |HttpKey { text, is_resend }| {
+        let attempt = if is_resend {
+            "X-Quorlite-Attempt: resend\r\n"
+        } else {
+            ""
+        };
+        format!("Idempotency-Key: {text}\r\n{attempt}")
+    });
     let length = body.len();
     let head =
         format!("POST {path} HTTP/1.1\r\nHost: api\r\nConnection: close\r\n{key}Content-Length: {length}\r\n\r\n");

@@ -532,8 +532,7 @@ fn error_outcome(error: StatementError) -> OutcomeKind {
 fn make_reply(outcomes: Vec<OutcomeKind>) -> WriteReply {
     WriteReply {
         outcomes: outcomes.into_iter().map(StatementResult::new).collect(),
-        error: None,
-        index: 0,
+        ..WriteReply::default()
     }
 }
 

@@ -1,0 +1,118 @@
+//! Decides whether a write took effect (invariant D9).
+//!
+//! An error describes only the attempt that received it. For example, a follower forwards an INSERT and receives no
+//! response. Its retry is rejected because the leader's disk is full. The retry had no effect, but the first attempt
+//! may have been committed, or may still be waiting on a frozen node. [`EarlierAttempts`] remembers such an attempt.
+//!
+//! Only the log can remove the doubt. [`Service::resolve_write`] appends an abort entry with the write's idempotency
+//! key. Whichever entry uses the key first decides the [`Outcome`], and all later entries receive the same reply.
+//!
+//! ```text
+//!  write ── abort     the abort returns the write's reply      Executed
+//!  abort ── write     the write is skipped                     NoEffect
+//! ```
+//!
+//! Invariant: after an attempt with an unknown outcome, a write is reported to have had no effect only if the log has
+//! returned [`Outcome::NoEffect`].
+
+use protocol::entry::AbortTransaction;
+use protocol::request::{IdempotencyKey, ReplyOutcome, WriteReply};
+use protocol::rows::RowEncoder;
+use store::error::WriteOutcome;
+use store::node::transaction::CommitOutcome;
+
+use crate::operation::Operation;
+use crate::sql::into_reply;
+use crate::{Caller, Error, FailureKind, Service};
+
+#[cfg(test)]
+mod tests;
+
+/// What the log guarantees about all attempts of a write.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Outcome {
+    /// One attempt was executed, and no other attempt will be. The reply reports whether its statements succeeded.
+    Executed(WriteReply),
+    /// No attempt was executed, and none will be.
+    NoEffect,
+    /// The log cannot report the outcome, because the key or its reply has expired or belongs to a different request.
+    /// Contains the reply that says so.
+    Undeterminable(WriteReply),
+}
+
+impl From<WriteReply> for Outcome {
+    fn from(reply: WriteReply) -> Self {
+        match reply.outcome() {
+            ReplyOutcome::Complete | ReplyOutcome::Summarized => Self::Executed(reply),
+            ReplyOutcome::Aborted => Self::NoEffect,
+            ReplyOutcome::Evicted | ReplyOutcome::KeyExpired | ReplyOutcome::KeyReused => Self::Undeterminable(reply),
+        }
+    }
+}
+
+/// The failed attempts of one operation.
+#[derive(Debug, Default)]
+pub(crate) struct EarlierAttempts {
+    /// The error of the last attempt that may have been executed.
+    lost: Option<Error>,
+}
+
+impl EarlierAttempts {
+    /// Records an attempt that failed with `error`.
+    pub fn record(&mut self, error: Error) {
+        if error.outcome() == WriteOutcome::Unknown {
+            self.lost = Some(error);
+        }
+    }
+
+    /// Records a read that received no response. It may have been executed, but cannot have had an effect.
+    pub fn record_lost_read(&mut self, message: String) {
+        self.lost = Some(Error::new(FailureKind::Rejected, message));
+    }
+
+    /// Returns the error of the last attempt that may have been executed, if there was such an attempt.
+    pub fn lost(&self) -> Option<&Error> {
+        self.lost.as_ref()
+    }
+
+    /// Returns the error of the operation as a whole, after its last attempt has failed with `error`.
+    pub fn final_error(&self, error: Error) -> Error {
+        match &self.lost {
+            Some(lost) if lost.outcome() == WriteOutcome::Unknown && error.outcome() != WriteOutcome::Unknown => {
+                Error::new(FailureKind::Unknown, format!("{lost}; retry failed: {error}"))
+            }
+            Some(_) | None => error,
+        }
+    }
+}
+
+impl Service {
+    /// Determines the outcome of the write with `key` without running the write. Afterward, no attempt of the write can
+    /// be executed.
+    ///
+    /// # Errors
+    ///
+    /// An error describes only the abort entry. The outcome of the write is then still unknown.
+    pub(crate) async fn resolve_write(&self, caller: &Caller, key: IdempotencyKey) -> Result<Outcome, Error> {
+        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
+        let served = self.run(caller, &mut forwarded, RowEncoder::default).await?;
+        into_reply(served.response).map(Outcome::from)
+    }
+
+    /// Like [`Self::resolve_write`], for the COMMIT with `key`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::TransactionAborted`] if the COMMIT failed, and [`FailureKind::Unknown`] if the log could
+    /// not be reached.
+    pub(crate) async fn resolve_commit(&self, caller: &Caller, key: IdempotencyKey) -> Result<CommitOutcome, Error> {
+        match self.resolve_write(caller, key).await {
+            Ok(Outcome::Executed(reply) | Outcome::Undeterminable(reply)) => Ok(CommitOutcome::from_reply(&reply)?),
+            Ok(Outcome::NoEffect) => Ok(CommitOutcome::Aborted),
+            Err(error) => Err(Error::new(
+                FailureKind::Unknown,
+                format!("the outcome of this COMMIT is not known yet ({error}); retry the COMMIT to learn its outcome"),
+            )),
+        }
+    }
+}

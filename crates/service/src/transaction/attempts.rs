@@ -1,0 +1,96 @@
+//! Replaces the transaction of an earlier attempt when a client resends a request that contains BEGIN.
+//!
+//! If the response to `BEGIN IMMEDIATE` is lost, the transaction holds the write lock, but the client has no token for
+//! it. The resent BEGIN would wait until that lock expires, so it aborts the transaction first.
+//!
+//! Invariant: an attempt never aborts or delays the transaction of a later attempt. Attempts can arrive in any order,
+//! e.g. from a node that was frozen, so the client numbers them.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::{OpenTransaction, TransactionEnd, Transactions, aborted_error, lock_transaction};
+use crate::{Caller, Error};
+
+/// Maximum number of resent requests whose latest attempt is remembered.
+const RESENDS_MAX: usize = 4096;
+
+const REPLACED_REASON: &str = "the client has resent the request that began it";
+
+/// Identifies one attempt of a request that begins a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct BeginAttempt {
+    /// A hash of the request's user, idempotency key and body.
+    #[prost(fixed64, tag = "1")]
+    pub request_id: u64,
+    /// 0 for a first attempt, and higher for each resend.
+    #[prost(uint32, tag = "2")]
+    pub number: u32,
+}
+
+/// The highest attempt number of each recently resent request, and the IDs of those requests, oldest first.
+#[derive(Default)]
+pub(super) struct RecentResends(Mutex<(HashMap<u64, u32>, VecDeque<u64>)>);
+
+impl RecentResends {
+    /// Records `attempt`, and returns whether a later attempt of its request has been recorded.
+    fn record(&self, attempt: BeginAttempt) -> bool {
+        let (numbers, order) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(latest) = numbers.get_mut(&attempt.request_id) {
+            *latest = attempt.number.max(*latest);
+            return *latest > attempt.number;
+        }
+        if attempt.number > 0 {
+            numbers.insert(attempt.request_id, attempt.number);
+            order.push_back(attempt.request_id);
+        }
+        if order.len() > RESENDS_MAX
+            && let Some(oldest) = order.pop_front()
+        {
+            numbers.remove(&oldest);
+        }
+        false
+    }
+}
+
+impl Transactions {
+    /// Aborts the transactions of earlier attempts, before `attempt` begins its own. Fails if a later attempt has
+    /// already arrived.
+    pub(super) async fn start_attempt(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
+        if self.resends.record(attempt) {
+            return Err(aborted_error(REPLACED_REASON));
+        }
+        match attempt.number {
+            0 => Ok(()),
+            // This includes the same number, because a follower repeats a forwarded BEGIN whose response was lost.
+            _ => self.abort_attempts_through(attempt, caller).await,
+        }
+    }
+
+    /// Aborts the transaction that `attempt` has just begun, and fails, if a later attempt arrived while `attempt` was
+    /// waiting for the write lock. The later attempt could not find the transaction at that time.
+    pub(super) async fn abort_if_replaced(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
+        if !self.resends.record(attempt) {
+            return Ok(());
+        }
+        self.abort_attempts_through(attempt, caller).await?;
+        Err(aborted_error(REPLACED_REASON))
+    }
+
+    async fn abort_attempts_through(&self, last: BeginAttempt, caller: &Caller) -> Result<(), Error> {
+        let is_replaced =
+            |attempt: BeginAttempt| attempt.request_id == last.request_id && attempt.number <= last.number;
+        let replaced: Vec<(u128, Arc<OpenTransaction>)> = (self.lock_table().open.iter())
+            .filter(|(_, open)| open.attempt.is_some_and(is_replaced))
+            .map(|(id, open)| (*id, Arc::clone(open)))
+            .collect();
+        for (id, open) in replaced {
+            // Wait for any request in progress, which may be a COMMIT.
+            let mut transaction = lock_transaction(&open, caller).await?;
+            if transaction.take().is_some() {
+                self.record_end(id, TransactionEnd::Failed(aborted_error(REPLACED_REASON)));
+            }
+        }
+        Ok(())
+    }
+}
