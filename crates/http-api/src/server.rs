@@ -264,7 +264,7 @@ impl Body for ResponseBody {
 
 /// The request headers that an allowed origin may send.
 const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key, X-Quorlite-Attempt, X-Quorlite-Attempt-Number, \
-     X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction";
+     X-Quorlite-Key-Since, X-Quorlite-Proxy-Key, X-Quorlite-Session, X-Quorlite-Transaction";
 
 /// The response headers that scripts from an allowed origin may read.
 const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Session, X-Quorlite-Transaction";
@@ -468,8 +468,8 @@ async fn serve_http2<S>(
     let service = service_fn(
         move |request| -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
             let Some(permit) = limiter.admit(&request) else {
-                // The response has no body, because a client could keep a body in memory by not opening its flow control
-                // window.
+                // The response has no body, because a client could keep a body in memory by not opening its flow
+                // control window.
                 let mut rejection = ApiResponse::empty(StatusCode::SERVICE_UNAVAILABLE);
                 rejection.retry_after_s = 1;
                 let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));

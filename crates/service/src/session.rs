@@ -16,8 +16,9 @@
 //! * If the server aborts a transaction, e.g. after a timeout, the transaction stays open in the session. As in
 //!   PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining statements would
 //!   be committed individually.
-//! * A statement such as `INSERT OR ROLLBACK` ends its transaction, as in SQLite. If the client's protocol cannot report
-//!   that, the rest of the transaction would likewise be committed, so writes fail until BEGIN, COMMIT or ROLLBACK.
+//! * A statement such as `INSERT OR ROLLBACK` ends its transaction, as in SQLite. If the client's protocol cannot
+//!   report that, the rest of the transaction would likewise be committed, so writes fail until BEGIN, COMMIT or
+//!   ROLLBACK.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
 //! * A TEMP table never vanishes while its session continues. It lasts only until its transaction commits, whereas
 //!   SQLite would keep it, so a script that copies a table to a TEMP table and drops the original would lose both
@@ -475,7 +476,7 @@ impl<'r> Session<'r> {
         };
         let settings_count = settings.len();
         let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();
-        self.state.statement_number = self.state.statement_number.saturating_add(1);
+        let number = self.state.next_statement_number();
         let request = TransactionStatements {
             token,
             statements,
@@ -483,7 +484,7 @@ impl<'r> Session<'r> {
             describe: None,
             db_timeout_us: sql.db_timeout_us,
             busy_timeout_ms: self.state.busy_timeout_ms,
-            number: self.keyed.as_ref().map_or(0, |_| self.state.statement_number),
+            number: self.keyed.as_ref().map_or(0, |_| number),
         };
         let ran = if self
             .keyed
@@ -533,7 +534,9 @@ impl<'r> Session<'r> {
         } else if self.state.has_temp_table && !self.is_last_request {
             Err(SqlError::with_code(SQLITE_MISUSE, TEMP_TABLE_EXISTS_MESSAGE).into())
         } else if let Some(keyed) = &mut self.keyed {
-            keyed.commit(self.service, self.caller, token).await
+            // A COMMIT that repeats a failed COMMIT has no number, because the session has left the transaction.
+            let number = self.state.transaction.map_or(0, |_| self.state.next_statement_number());
+            keyed.commit(self.service, self.caller, token, number).await
         } else {
             self.service.commit(self.caller, token).await
         };

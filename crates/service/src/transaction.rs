@@ -238,6 +238,9 @@ pub struct EndTransaction {
     /// has its own transaction and token, and only one of them may commit.
     #[prost(message, optional, tag = "25")]
     pub request_key: Option<ClientKey>,
+    /// For a COMMIT: its position in the sequence of [`TransactionStatements::number`], or 0 if it is never resent.
+    #[prost(uint64, tag = "26")]
+    pub number: u64,
 }
 
 /// The response to a request within a transaction.
@@ -553,22 +556,25 @@ impl Service {
     /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
     /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
-        self.commit_with_key(caller, token, None).await
+        self.commit_with_key(caller, token, None, 0).await
     }
 
-    /// Like [`Self::commit`], with an [`EndTransaction::request_key`]. Returns [`FailureKind::TransactionCommitted`] if
-    /// another attempt has committed with that key, and [`FailureKind::Conflict`] if another request has used the key.
+    /// Like [`Self::commit`], with an [`EndTransaction::request_key`] and an [`EndTransaction::number`]. Returns
+    /// [`FailureKind::TransactionCommitted`] if another attempt has committed with that key, and
+    /// [`FailureKind::Conflict`] if another request has used the key.
     pub(crate) async fn commit_with_key(
         &self,
         caller: &Caller,
         token: TransactionToken,
         request_key: Option<&ClientKey>,
+        number: u64,
     ) -> Result<Served<TransactionReply>, Error> {
         authorize_token(caller, token)?;
         let end = EndTransaction {
             token,
             is_commit: true,
             request_key: request_key.cloned(),
+            number,
         };
         // Give the node that owns the transaction only half of the timeout. If it does not respond, the other half
         // remains for determining the outcome with `resolve_outcome`.
@@ -602,6 +608,7 @@ impl Service {
             token,
             is_commit: false,
             request_key: None,
+            number: 0,
         };
         match self.run_on_owner(caller, Operation::End(end)).await {
             Err(error) if error.outcome() != WriteOutcome::Rejected => self.abort_through_log(caller, token).await,
@@ -785,6 +792,12 @@ impl Service {
             drop(guard);
             return self.commit_owned_transaction(caller, end).await;
         };
+        // A deferred foreign key has rejected the resend of this COMMIT, and the client has continued the transaction.
+        // Committing now would commit only part of it.
+        if (1..open.last_number.load(Ordering::Relaxed)).contains(&end.number) {
+            let text = "COMMIT had no effect, because the transaction has continued since this COMMIT was sent";
+            return Err(Error::new(FailureKind::Rejected, text));
+        }
         let has_only_read = transaction.has_only_read();
         let mut outcome = transaction
             .commit(token.commit_key(request_key), caller.timeout)

@@ -277,8 +277,8 @@ impl KeyedRequest {
             Attempt::First | Attempt::Resend => service.run_statements(caller, kind, sql, encoder).await,
         };
         if may_write && self.attempt != Attempt::First && is_rejected_before_log(&served) {
-            let (Outcome::Executed(reply) | Outcome::Undeterminable(reply)) = self.resolve(service, caller).await?
-            else {
+            let outcome = self.resolve(service, caller, self.key.clone()).await?;
+            let (Outcome::Executed(reply) | Outcome::Undeterminable(reply)) = outcome else {
                 return served;
             };
             served = Ok(Served {
@@ -310,15 +310,17 @@ impl KeyedRequest {
         }
     }
 
-    /// Commits the transaction of `token`, like [`Service::commit`].
+    /// Commits the transaction of `token`, like [`Service::commit`]. `number` is the COMMIT's position among the
+    /// statements of the transaction.
     pub(super) async fn commit(
         &mut self,
         service: &Service,
         caller: &Caller,
         token: TransactionToken,
+        number: u64,
     ) -> Result<Served<TransactionReply>, Error> {
         let key = self.next_key(service)?.filter(|_| self.has_begun);
-        let committed = service.commit_with_key(caller, token, key.as_ref()).await;
+        let committed = service.commit_with_key(caller, token, key.as_ref(), number).await;
         match &committed {
             Ok(served) if served.response.has_only_read => {}
             Ok(_) => (self.has_effects, self.has_used_key) = (true, self.has_used_key || key.is_some()),
@@ -327,8 +329,17 @@ impl KeyedRequest {
             Err(error) if key.is_some() && error.outcome() == WriteOutcome::Unknown => {
                 self.stop(AttemptError::NodeFailed(error.clone()));
             }
-            // A failed COMMIT may have used the key.
-            Err(_) => self.has_used_key |= key.is_some() && self.plan == PlannedEntries::Several,
+            // The transaction is still open, so nothing was logged.
+            Err(error) if matches!(error.kind(), FailureKind::Rejected | FailureKind::Unauthorized) => {}
+            // The COMMIT may or may not have used the key. The request's later entries can go without a key only if the
+            // key is in the log, where it stops an unmarked resend.
+            Err(_) => {
+                if let Some(key) = key.filter(|_| self.plan == PlannedEntries::Several)
+                    && let Ok(Outcome::Undeterminable(_)) = self.resolve(service, caller, key).await
+                {
+                    self.stop_undeterminable();
+                }
+            }
         }
         committed
     }
@@ -338,10 +349,10 @@ impl KeyedRequest {
         self.has_used_key = true;
     }
 
-    /// Uses the log to determine the outcome of the request's entry. An error stops the request.
-    async fn resolve(&mut self, service: &Service, caller: &Caller) -> Result<Outcome, Error> {
+    /// Uses the log to determine the outcome of the entry with `key`. An error stops the request.
+    async fn resolve(&mut self, service: &Service, caller: &Caller, key: ClientKey) -> Result<Outcome, Error> {
         self.has_used_key = true;
-        let resolved = Box::pin(service.resolve_write(caller, to_idempotency_key(self.key.clone()))).await;
+        let resolved = Box::pin(service.resolve_write(caller, to_idempotency_key(key))).await;
         resolved.map_err(|error| self.stop(AttemptError::unknown(error)))
     }
 
@@ -363,7 +374,7 @@ impl KeyedRequest {
             && self.attempt != Attempt::First
             && caller.identity.has_permission(Permission::Execute)
         {
-            match self.resolve(service, caller).await {
+            match self.resolve(service, caller, self.key.clone()).await {
                 // Another attempt was rolled back as a whole, e.g. after a conflict.
                 Ok(Outcome::Executed(reply)) if reply.outcome() == ReplyOutcome::Complete && reply.error.is_some() => {}
                 Ok(Outcome::Executed(_)) => drop(self.stop_committed()),

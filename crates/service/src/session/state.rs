@@ -89,6 +89,12 @@ impl SessionState {
         }
     }
 
+    /// Counts a request to the open transaction, and returns its number. All attempts of a request get the same number.
+    pub(super) fn next_statement_number(&mut self) -> u64 {
+        self.statement_number = self.statement_number.saturating_add(1);
+        self.statement_number
+    }
+
     /// Returns whether running queries is certain to leave this state unchanged.
     pub fn is_unchanged_by_queries(&self) -> bool {
         self.transaction.is_none() && self.failed_commit.is_none()

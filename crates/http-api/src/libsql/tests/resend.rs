@@ -510,3 +510,50 @@ async fn a_resent_script_does_not_claim_success_for_statements_that_it_skipped()
     }
     assert_eq!(read_values(&server).await, "1");
 }
+
+/// Creates a table `child` whose rows need a row in `parent` by the time of COMMIT.
+async fn create_deferred_foreign_key(server: &TestServer) {
+    let child = "CREATE TABLE child(parent REFERENCES parent DEFERRABLE INITIALLY DEFERRED)";
+    for sql in ["CREATE TABLE parent(id INTEGER PRIMARY KEY)", child] {
+        execute_sql(server, sql, json!([])).await;
+    }
+}
+
+#[tokio::test]
+async fn a_late_commit_does_not_commit_a_transaction_that_has_continued() {
+    let server = start_server().await;
+    create_deferred_foreign_key(&server).await;
+    let send = async |key: &str, attempt: &str, previous: &Value, script: &str| {
+        let mut body = make_pipeline(script);
+        body["baton"] = previous["baton"].clone();
+        send_pipeline(&server, key, attempt, &body).await.1
+    };
+    let script = "PRAGMA foreign_keys=on; BEGIN; INSERT INTO t VALUES(1); INSERT INTO child VALUES(1)";
+    let begun = send("begin", "first", &Value::Null, script).await;
+    let rejected = send("commit", "resend", &begun, "COMMIT").await;
+    assert_eq!(result_types(&rejected), ["error"]);
+    let repaired = send("repair", "first", &rejected, "INSERT INTO parent VALUES(1)").await;
+    assert_eq!(
+        result_types(&send("commit", "first", &begun, "COMMIT").await),
+        ["error"]
+    );
+    assert_eq!(read_values(&server).await, "");
+    let committed = send("finish", "first", &repaired, "INSERT INTO t VALUES(2); COMMIT").await;
+    assert_eq!(result_types(&committed), ["ok", "ok"]);
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn an_unmarked_resend_does_not_repeat_a_write_that_follows_a_rejected_commit() {
+    let server = start_server().await;
+    create_deferred_foreign_key(&server).await;
+    let script =
+        "PRAGMA foreign_keys=on; BEGIN; INSERT INTO child VALUES(1); COMMIT; ROLLBACK; INSERT INTO t VALUES(1)";
+    let body = make_pipeline(script).to_string();
+    for status in [200, 422] {
+        let key = [("idempotency-key", "a")];
+        let response = server.send(Method::POST, "/v2/pipeline", &key, &body).await;
+        assert_eq!(response.status, status, "{}", response.body);
+    }
+    assert_eq!(read_values(&server).await, "1");
+}
