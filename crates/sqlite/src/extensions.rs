@@ -205,8 +205,8 @@ impl Extensions {
         self.0.revision.load(Ordering::Acquire)
     }
 
-    /// Loads `REGEXP` and the enabled extensions into a read connection. `REGEXP` is registered first, so that a library
-    /// can replace it.
+    /// Loads `REGEXP` and the enabled extensions into a read connection. `REGEXP` is registered first, so that a
+    /// library can replace it.
     pub(crate) fn install(&self, connection: &Connection) -> Result<(), Error> {
         install_regexp(connection)?;
         self.load_libraries(connection)?;
@@ -475,7 +475,11 @@ fn list_nondeterministic_functions(connection: &Connection) -> Result<BTreeSet<(
 }
 
 /// Maximum size of a compiled `REGEXP` pattern. For example, `\w{1000}` exceeds it.
-const REGEXP_PATTERN_BYTES_MAX: usize = 1 << 20;
+const REGEXP_COMPILED_BYTES_MAX: usize = 1 << 20;
+
+/// Maximum length of a `REGEXP` pattern. The parser runs before the compiled size is known, and it needs about 4 KB for
+/// each byte of a Unicode class such as `\w`.
+const REGEXP_PATTERN_BYTES_MAX: usize = 2048;
 
 /// Registers `regexp(pattern, text)`, which implements `text REGEXP pattern`, and the case-insensitive `regexpi`. Both
 /// run in time linear in the length of the text.
@@ -496,9 +500,14 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, String> 
 }
 
 fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
+    if pattern.len() > REGEXP_PATTERN_BYTES_MAX {
+        return Err(format!(
+            "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
+        ));
+    }
     RegexBuilder::new(pattern)
         .case_insensitive(ignores_case)
-        .size_limit(REGEXP_PATTERN_BYTES_MAX)
+        .size_limit(REGEXP_COMPILED_BYTES_MAX)
         .build()
         .map_err(|error| format!("invalid REGEXP pattern: {error}"))
 }

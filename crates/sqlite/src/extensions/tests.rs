@@ -68,6 +68,11 @@ fn functions_return_documented_results() {
     assert!(query_as_text(&connection, "SELECT 'a' REGEXP '('").starts_with("invalid REGEXP pattern: "));
     let huge = query_as_text(&connection, "SELECT 'a' REGEXP '(\\w{1000}){1000}'");
     assert!(huge.contains("size limit"), "{huge}");
+    let long = query_as_text(
+        &connection,
+        "SELECT 'a' REGEXP replace(hex(zeroblob(30000)), '0', '\\w')",
+    );
+    assert!(long.contains("longer than 2048 bytes"), "{long}");
     // Functions that read files are not available.
     assert!(query_as_text(&connection, "SELECT vec_npy_file('x')").contains("no such function"));
 }
