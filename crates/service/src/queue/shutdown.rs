@@ -79,9 +79,9 @@ impl Service {
         loop {
             let unfinished_count = self.queue().unfinished_count();
             if unfinished_count > 0 {
-                // A write is canceled once it has run for half as long as the time that remains, so each slow write
-                // leaves two thirds of the time to the writes behind it. The last write may use all of the time.
-                let time_max = deadline.saturating_duration_since(Instant::now()) / 2;
+                // A write is canceled once it has run for as long as the time that remains, so each slow write
+                // leaves half of the time to the writes behind it. The last write may use all of the time.
+                let time_max = deadline.saturating_duration_since(Instant::now());
                 let request = ExpediteRequest {
                     series_id: backend.queue_keys.current_series_id(),
                     execution_time_max_us: u64::try_from(time_max.as_micros())
