@@ -826,16 +826,17 @@ impl Verification {
                 // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the
                 // content hash of a corrupt database without the failed check, and count that hash as a vote against
                 // intact nodes.
-                self.record_corruption(match &verified.integrity {
-                    IntegrityStatus::Corrupt(problem) => Some(problem.clone()),
-                    IntegrityStatus::Intact | IntegrityStatus::Unknown(_) => None,
-                });
                 match &verified.integrity {
-                    IntegrityStatus::Intact => self.record_hash(HashKind::IntegrityCheck, INTACT),
+                    IntegrityStatus::Intact => {
+                        self.record_corruption(None);
+                        self.record_hash(HashKind::IntegrityCheck, INTACT);
+                    }
                     IntegrityStatus::Corrupt(problem) => {
+                        self.record_corruption(Some(problem.clone()));
                         self.record_hash(HashKind::IntegrityCheck, CORRUPT);
                         warn!(index, problem, "database failed SQLite's integrity check");
                     }
+                    // An incomplete check does not show that known corruption has been repaired.
                     IntegrityStatus::Unknown(reason) => warn!(
                         index,
                         reason, "could not run SQLite's integrity check; only the content hashes will be compared"

@@ -93,6 +93,8 @@ pub(crate) struct WriterContext {
     pub(crate) is_internal: AtomicBool,
     /// Set while the statements are not in the log, i.e. in a fork, and on the leader before it proposes them.
     pub(crate) is_tentative: AtomicBool,
+    /// Set while COMMIT is running.
+    pub(crate) is_committing: AtomicBool,
     /// Set when SQLite has reported corruption on this connection.
     pub(crate) has_seen_corruption: AtomicBool,
     /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
@@ -229,6 +231,7 @@ impl WriterContext {
             requested_settings: AtomicU8::new(settings.0),
             is_internal: AtomicBool::new(false),
             is_tentative: AtomicBool::new(false),
+            is_committing: AtomicBool::new(false),
             has_seen_corruption: AtomicBool::new(false),
             allows_savepoints: AtomicBool::new(false),
             is_vacuuming: AtomicBool::new(false),

@@ -166,6 +166,14 @@ impl<'a> Engine<'a> {
         Ok(result)
     }
 
+    /// Runs COMMIT, like [`Self::try_run_internal`].
+    pub(crate) fn try_commit(&self) -> Result<Result<(), SqlError>, Error> {
+        self.context.is_committing.store(true, Relaxed);
+        let committed = self.try_run_internal("COMMIT");
+        self.context.is_committing.store(false, Relaxed);
+        committed
+    }
+
     /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
     /// unless `flags` show that a virtual table was used. The inner error is a virtual table's error.
     pub(crate) fn flush_virtual_tables(&self, flags: StatementFlags) -> Result<Result<(), SqlError>, Error> {
@@ -594,6 +602,10 @@ impl<'a> Engine<'a> {
         // SQL can make a virtual table inconsistent, and a virtual table writes during COMMIT, which the leader cannot
         // try in advance. Every replica then reports the same error, so these codes must not quarantine a node.
         if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) {
+            return Ok(());
+        }
+        // The same applies to a stale index on a shadow table. FTS3 adopts an existing `_stat` table with its indexes.
+        if error.code == ffi::SQLITE_CORRUPT_INDEX && self.context.is_committing.load(Relaxed) {
             return Ok(());
         }
         Err(Error::CorruptDatabase {

@@ -444,7 +444,7 @@ impl DatabaseWriter {
             system_tables::write_state(cached_connection, &self.state)
         })?;
         engine.cache_shadow_table_columns()?;
-        let commit = || engine.try_run_internal("COMMIT");
+        let commit = || engine.try_commit();
         if let Err(error) = hooks::with_commit_hook(engine.connection(), || before_commit(self), commit)? {
             return Ok(Err(error));
         }

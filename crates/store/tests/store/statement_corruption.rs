@@ -210,3 +210,55 @@ async fn request_that_stopped_the_node_twice_is_rejected() {
     execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
     disk::remove_faults(cluster.dirs[0].path());
 }
+
+#[tokio::test(start_paused = true)]
+async fn incomplete_verification_does_not_end_the_alarm() {
+    let cluster = Cluster::form_inline(&["a"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &JOB_SCHEMA).await;
+    execute_ok(&leader, &[MAKE_INDEX_STALE]).await;
+    assert_delete_fails(&leader).await;
+    wait_for_alarm(&leader).await;
+    // The integrity check fails when it evaluates this column, because `status` is not JSON.
+    execute_ok(&leader, &["ALTER TABLE job ADD COLUMN a TEXT AS (status ->> 'a')"]).await;
+    tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+    assert!(leader.status().health.corruption.is_some());
+    execute_ok(&leader, &["ALTER TABLE job DROP COLUMN a", "REINDEX"]).await;
+    wait_for_repair(&leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stale_index_that_a_virtual_table_finds_during_commit_fails_only_the_request() {
+    let cluster = Cluster::form_inline(&["a", "b"]).await;
+    let leader = cluster.leader().await;
+    let schema = [
+        "CREATE TABLE notes_stat(id INTEGER PRIMARY KEY, value BLOB)",
+        "INSERT INTO notes_stat VALUES(1, x'')",
+        "CREATE INDEX stale ON notes_stat(value) WHERE \"z\" IS NOT 'z'",
+        "ALTER TABLE notes_stat ADD COLUMN z AS (1)",
+        "CREATE VIRTUAL TABLE notes USING fts3(text)",
+        "INSERT INTO notes(notes) VALUES('automerge=2')",
+    ];
+    execute_ok(&leader, &schema).await;
+    // FTS3 replaces row 1 of `notes_stat` during COMMIT once it has enough segments to merge.
+    let insert = "INSERT INTO notes WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 1000) \
+                  SELECT hex(randomblob(100)) FROM c";
+    let mut code = None;
+    for _ in 0..40 {
+        let reply = execute(&leader, &[insert]).await.unwrap();
+        let statement_code = || Some(reply.outcomes.first()?.error()?.code);
+        code = reply
+            .error
+            .as_ref()
+            .map(|error| error.sqlite_code)
+            .or_else(statement_code);
+        if code.is_some() {
+            break;
+        }
+    }
+    assert_eq!(code, Some(SQLITE_CORRUPT_INDEX));
+    execute_ok(&leader, &["DROP INDEX stale"]).await;
+    let last = execute_ok(&leader, &[insert]).await.index;
+    cluster.assert_converged(last).await;
+    assert!(cluster.nodes.iter().all(|node| node.status().health.quarantines == 0));
+}
