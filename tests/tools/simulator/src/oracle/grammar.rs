@@ -155,6 +155,11 @@ impl Grammar {
         }
     }
 
+    /// Returns whether the generated SQL can leave an index stale, which every replica then reports as corruption.
+    pub fn can_make_index_stale(&self) -> bool {
+        self.hazard == SchemaHazard::StaleIndex
+    }
+
     /// Returns the setup SQL that must run before any generated request. It creates the `audit` table, which triggers
     /// write to.
     pub fn setup_statements() -> Vec<Statement> {

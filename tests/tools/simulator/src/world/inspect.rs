@@ -17,6 +17,7 @@ use super::World;
 use crate::corruption;
 use crate::machine::Machine;
 use crate::network::MachineId;
+use crate::plan::SimWorkload;
 
 /// The number of polls for which a former leader still counts as a possible sender of a follower's new database.
 const RECENT_LEADER_POLLS: u64 = 10;
@@ -166,7 +167,15 @@ impl World {
         self.is_all_corrupt.load(Ordering::Relaxed) || corrupted_at > 0 && since < ALARM_DELAY_MAX
     }
 
-    /// Fails the run unless each of the latest `count` alarms is explained by an injected fault.
+    /// Returns whether `alarm` reports an index that the oracle's SQL has left stale on every node.
+    fn is_stale_index_alarm(&self, alarm: &str) -> bool {
+        self.plan.workload == SimWorkload::Oracle
+            && self.oracle.grammar.lock().can_make_index_stale()
+            && alarm.contains("no reachable node has an intact copy")
+            && alarm.contains(" index i")
+    }
+
+    /// Fails the run unless each of the latest `count` alarms is explained by an injected fault or by the workload.
     fn check_alarms(&self, health: &DatabaseHealth, count: u64, process: &str) {
         if !self.plan.has_all_safeguards || self.is_alarm_expected() {
             return;
@@ -181,6 +190,7 @@ impl World {
         for alarm in latest
             .into_iter()
             .rev()
+            .filter(|alarm| !self.is_stale_index_alarm(alarm))
             .filter(|alarm| self.maintenance.explain_quarantine(&self.machines, alarm).is_none())
         {
             self.fail(format!("{process} raised an unexplained alarm: {alarm}"));
