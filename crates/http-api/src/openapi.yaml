@@ -1115,10 +1115,11 @@ components:
         application/json: { schema: { $ref: "#/components/schemas/Statements" } }
   responses:
     HranaError:
-      description: The request violates the protocol and was not executed.
+      description: The request failed as a whole. With status 400, it is invalid and was not executed. Otherwise its outcome is unknown.
       content:
         application/json:
           schema: { type: object, required: [error, message, code] }
+        text/plain: { schema: { type: string } }
     Results:
       description: The results or an error. Failed statements also return status 200.
       headers:

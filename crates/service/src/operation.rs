@@ -108,7 +108,8 @@ pub enum Operation {
     /// leader if it is not the leader itself.
     #[prost(message, tag = "19")]
     Commit(entry::TransactionCommit),
-    /// Returns the stored reply of a write or COMMIT whose outcome is unknown, or makes sure that it never takes effect.
+    /// Returns the stored reply of a write or COMMIT whose outcome is unknown, or makes sure that it never takes
+    /// effect.
     #[prost(message, tag = "30")]
     Resolve(AbortTransaction),
     /// Gives priority to the queued writes of a node that is shutting down.

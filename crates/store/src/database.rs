@@ -77,7 +77,8 @@ impl Databases {
             forks: Arc::new(ForkPool::new(
                 readers.clone(),
                 options.clone(),
-                // The transaction that acquires the write lock briefly has two forks, while it moves to the latest data.
+                // The transaction that acquires the write lock briefly has two forks, while it moves to the latest
+                // data.
                 config.transactions.open_max.saturating_add(1),
                 // Tokio's clock is virtual in the simulator.
                 Arc::new(|| tokio::time::Instant::now().into_std()),

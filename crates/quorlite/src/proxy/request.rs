@@ -76,8 +76,8 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the
-    /// request needs an idempotency key and has none, `generate_key` provides the key and, if one is known, a recent log
-    /// index. It returns `None` if the nodes may not support keys.
+    /// request needs an idempotency key and has none, `generate_key` provides the key and, if one is known, a recent
+    /// log index. It returns `None` if the nodes may not support keys.
     pub async fn read(
         mut head: Parts,
         body: Incoming,
@@ -144,7 +144,8 @@ impl PendingRequest {
         (headers, reqwest::Body::wrap(StreamBody::new(frames)))
     }
 
-    /// Returns whether the client has marked the request as a resend, so that its earlier attempt may have taken effect.
+    /// Returns whether the client has marked the request as a resend, so that its earlier attempt may have taken
+    /// effect.
     pub fn is_resent_by_client(&self) -> bool {
         self.head
             .headers

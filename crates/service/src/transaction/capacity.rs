@@ -1,7 +1,7 @@
 //! Limits the number of open transactions on a node (`-txn-max-open`).
 //!
-//! A client that is killed leaves its transaction open until the idle timeout, ten minutes by default. A few restarts of
-//! a web application could therefore use up all slots. At the limit, a new transaction instead *evicts* an idle
+//! A client that is killed leaves its transaction open until the idle timeout, ten minutes by default. A few restarts
+//! of a web application could therefore use up all slots. At the limit, a new transaction instead *evicts* an idle
 //! transaction, which is aborted, and takes its slot.
 //!
 //! Invariants:

@@ -107,8 +107,8 @@ pub(crate) fn is_autoincrement_table(connection: &Connection, table: &str) -> bo
     CString::new(table).is_ok_and(|table| unsafe { has_autoincrement(connection.handle(), c"main", &table) })
 }
 
-/// Returns whether `table` in `database` is declared with AUTOINCREMENT. This only looks up the parsed schema, so it can
-/// be called from a hook.
+/// Returns whether `table` in `database` is declared with AUTOINCREMENT. This only looks up the parsed schema, so it
+/// can be called from a hook.
 ///
 /// # Safety
 ///

@@ -46,8 +46,8 @@ unsafe extern "C" fn on_update(
     // SAFETY: `data` is the context that `install_hooks` was given.
     let context = unsafe { &*data.cast::<CallbackState>() };
     if rowid == i64::MAX && operation != ffi::SQLITE_DELETE {
-        // With AUTOINCREMENT, the next insert fails with `SQLITE_FULL` instead of picking a random rowid. Check the table
-        // now, because a later statement of the same SQL string may give its name to another table.
+        // With AUTOINCREMENT, the next insert fails with `SQLITE_FULL` instead of picking a random rowid. Check the
+        // table now, because a later statement of the same SQL string may give its name to another table.
         let db = context.connection.load(Relaxed);
         // SAFETY: `db` is the connection that is calling this hook, and SQLite passes NUL-terminated names.
         let is_allowed = unsafe { has_autoincrement(db, CStr::from_ptr(database), CStr::from_ptr(table)) };

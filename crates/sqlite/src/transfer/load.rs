@@ -245,8 +245,8 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
             "view {view} is nested too deeply; reduce the number of nested views"
         )));
     }
-    // Reject a table without AUTOINCREMENT that contains the maximum rowid. SQLite picks new rowids at random for such a
-    // table, which would make replicas diverge (invariant D3).
+    // Reject a table without AUTOINCREMENT that contains the maximum rowid. SQLite picks new rowids at random for such
+    // a table, which would make replicas diverge (invariant D3).
     for (name, rowid) in content_hash::list_rowid_tables(connection).map_err(classify_error)? {
         let table = quote_identifier(&name);
         let max_rowid_query = format!(

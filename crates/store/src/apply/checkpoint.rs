@@ -23,7 +23,7 @@
 //!
 //! | WAL | Response |
 //! | --- | --- |
-//! | oversized | Delay new transactions until the open ones finish ([`TransactionPause`]). If they do not, retry later. |
+//! | oversized | Delay new transactions until the open ones finish ([`TransactionPause`]), or retry later. |
 //! | twice as large | Also abort transactions that have been open for [`ABORT_AGE_MIN`]. |
 //! | oversized, and the disk is nearly full | Abort all transactions if a pause has not helped. |
 //!

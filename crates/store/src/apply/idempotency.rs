@@ -10,8 +10,8 @@
 //! * A *client key* is chosen by a client. It is stored with its reply, by default for a day if the size limit allows.
 //! * A *forward key* is attached by a node that forwards a write to the leader, so that the node can retry if the
 //!   leader's response is lost. The key is a sequence number, stored as one bit in a sliding window. The reply is
-//!   cached only in memory. Each process generates several independently numbered series of forward keys, and each series
-//!   has its own window.
+//!   cached only in memory. Each process generates several independently numbered series of forward keys, and each
+//!   series has its own window.
 //!
 //! ```text
 //!  forward keys    highest ──────────────────── highest − WINDOW_SIZE

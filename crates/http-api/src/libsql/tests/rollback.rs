@@ -85,7 +85,7 @@ async fn version_3_continues_in_autocommit_mode_after_an_implicit_rollback() {
 }
 
 #[tokio::test]
-async fn get_autocommit_reports_the_state_after_a_close_that_follows_it() {
+async fn autocommit_is_reported_if_the_stream_is_closed_next() {
     let server = start_server().await;
     let mut requests = vec![make_execute_request("SAVEPOINT s"), json!({ "type": "get_autocommit" })];
     for is_autocommit in [false, true] {

@@ -84,8 +84,8 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
     }
 }
 
-/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames, and
-/// old transactions are aborted at 256 frames.
+/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames,
+/// and old transactions are aborted at 256 frames.
 fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<ForkPool> {
     fixture.execute("CREATE TABLE t(a)");
     let readers = Arc::new(ReaderPool::new(

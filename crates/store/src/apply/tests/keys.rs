@@ -341,10 +341,8 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
     }
     let known = fixture.applier().known_keys();
     assert_eq!((known.since_index, known.since_us), (17, sent(16)));
-    assert_eq!(
-        error_code(&fixture.apply_write(keyed_write_at(31, first))),
-        "key_expired"
-    );
+    let retried = fixture.apply_write(keyed_write_at(31, first));
+    assert_eq!(error_code(&retried), "key_expired");
     for (key, expected) in [
         // A client's clock may be up to ten seconds ahead.
         (
