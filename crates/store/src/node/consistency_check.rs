@@ -396,7 +396,11 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
             since.elapsed().as_secs()
         );
         let generation = inner.databases.current().number();
-        progress.health.quarantine.enter(generation, &reason);
+        // A resync may have replaced the database in the meantime. It needs this lock before it ends the quarantine.
+        let still_applying = progress.apply_status.applying.lock();
+        if *still_applying == applying {
+            progress.health.quarantine.enter(generation, &reason);
+        }
     }
 }
 
