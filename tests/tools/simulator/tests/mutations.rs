@@ -159,3 +159,16 @@ fn oracle_detects_mutations() {
         assert!(text.contains("differs from plain SQLite"), "{mutation}: {text}");
     }
 }
+
+#[test]
+fn oracle_detects_schema_changes_that_corrupt_or_quarantine_every_node() {
+    for (mutation, seeds, fragment) in [
+        ("no-structure-check", "2..20", "malformed"),
+        ("quarantine-on-statement-corruption", "16..40", "is in quarantine"),
+    ] {
+        let output = run_simulator(&["--oracle", "--seeds", seeds, "--mutate", mutation, "--first"]);
+        let text = stdout_text(&output);
+        let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
+        assert!(failure.contains(fragment), "{mutation}: {text}");
+    }
+}
