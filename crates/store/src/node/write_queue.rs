@@ -396,7 +396,8 @@ impl Node {
     ) -> Completion {
         let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
         if let Err(error) = self.inner.check_writable() {
-            return (Err(error), command);
+            // A restore can itself fill the disk, so report the restore if there is one.
+            return (Err(self.check_not_restoring().err().unwrap_or(error)), command);
         }
         let permit = self.inner.write_lock.try_acquire_permit();
         if permit.is_some() || lock_guard.is_some_and(WriteLockGuard::is_held) || !self.is_active_leader() {
