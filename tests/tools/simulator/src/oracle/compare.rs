@@ -10,6 +10,10 @@ use crate::oracle::record::{ReceivedReply, Recording};
 use crate::oracle::reference::{EntryResult, REJECTED_PLACEHOLDER, ReferenceDatabase};
 use crate::oracle::shrink;
 
+/// The number of writes at the start of a run after each of which the whole content is compared. The cost is quadratic,
+/// because the schema grows with the run. Later content is compared only in the samples and at the end.
+const STEPWISE_WRITES_MAX: usize = 500;
+
 /// Replays `recording` on plain SQLite, and returns at most one mismatch. Later mismatches are not reported, because
 /// they usually follow from the first.
 pub fn check_recording(recording: &Recording, foreign_keys: bool, counts: &EventCounts) -> Vec<String> {
@@ -19,11 +23,13 @@ pub fn check_recording(recording: &Recording, foreign_keys: bool, counts: &Event
     let mut writes = Vec::new();
     // A standalone applier cannot follow a change of the foreign key setting.
     let keeps_settings = recording.entries.values().all(|entry| entry.foreign_keys.is_none());
-    match replay_and_compare(recording, foreign_keys, &mut writes, counts) {
+    let replayed = replay_and_compare(recording, foreign_keys, &mut writes, counts);
+    let stepwise = &writes[..writes.len().min(STEPWISE_WRITES_MAX)];
+    match replayed {
         // The samples cover only some entries, so also compare the content after every request, without a cluster.
-        Ok(()) if keeps_settings && shrink::find_mismatch(&writes, foreign_keys, 1).is_some() => vec![format!(
+        Ok(()) if keeps_settings && shrink::find_mismatch(stepwise, foreign_keys, 1).is_some() => vec![format!(
             "a standalone applier differs from plain SQLite\n{}",
-            shrink::shrink_and_format_report(&writes, foreign_keys)
+            shrink::shrink_and_format_report(stepwise, foreign_keys)
         )],
         Ok(()) => shrink::check_batch_independence(&writes, foreign_keys)
             .into_iter()
