@@ -52,6 +52,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange};
+use protocol::error::SqlError;
 use protocol::fault;
 use protocol::request::{IdempotencyKey, WriteReply, WriteRequest};
 use sqlite::{
@@ -216,7 +217,7 @@ enum EntryOutcome {
 enum CommitOutcome {
     Committed,
     /// SQLite rejected the commit for a reason other than a node failure.
-    Failed(String),
+    Failed(SqlError),
 }
 
 impl Applier {
@@ -555,12 +556,12 @@ impl Applier {
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<CommitOutcome, Error> {
-        let CommitOutcome::Failed(message) = outcome else {
+        let CommitOutcome::Failed(error) = outcome else {
             return Ok(outcome);
         };
         replies.truncate(replies.len() - entries.len());
         for entry in entries {
-            replies.push(self.apply_as_failed(entry, message.clone())?);
+            replies.push(self.apply_as_failed(entry, error.clone())?);
         }
         Ok(CommitOutcome::Committed)
     }
@@ -586,18 +587,18 @@ impl Applier {
         }
     }
 
-    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect, and its reply is an
-    /// error with the text `message`.
-    fn apply_as_failed(&mut self, entry: &Entry, message: String) -> Result<WriteReply, Error> {
+    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect, and its reply is
+    /// `error`.
+    fn apply_as_failed(&mut self, entry: &Entry, error: SqlError) -> Result<WriteReply, Error> {
         self.rollback()?;
         self.begin_transaction()?;
         self.set_applied(entry);
-        let reply = with_entry_index(WriteReply::failed(message, ""), entry);
+        let reply = with_entry_index(WriteReply::from(error), entry);
         match self.commit()? {
             CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::Failed(message) => Err(Error::NodeFailure {
+            CommitOutcome::Failed(error) => Err(Error::NodeFailure {
                 what: format!("commit entry {}", entry.position.index),
-                message,
+                message: error.message,
             }),
         }
     }
@@ -642,7 +643,7 @@ impl Applier {
     fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
         match self.commit()? {
             CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::Failed(message) => self.apply_as_failed(entry, message),
+            CommitOutcome::Failed(error) => self.apply_as_failed(entry, error),
         }
     }
 
@@ -845,7 +846,7 @@ impl Applier {
                 self.publish_changes(through);
                 Ok(CommitOutcome::Committed)
             }
-            Err(error) => Ok(CommitOutcome::Failed(error.message)),
+            Err(error) => Ok(CommitOutcome::Failed(error)),
         }
     }
 
