@@ -105,7 +105,7 @@ impl PeerServer {
     }
 
     async fn serve_connection(&self, channel: Channel, duplex: Duplex, from: SocketAddr) {
-        let Duplex { tx, mut rx } = duplex;
+        let Duplex { tx, mut rx, .. } = duplex;
         let connection = Connection {
             is_unauthenticated: channel == Channel::Admission,
             tx,

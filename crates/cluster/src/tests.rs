@@ -63,7 +63,9 @@ impl Dial for LossyTransport {
             if channel != Channel::Service {
                 return Ok(duplex);
             }
-            let Duplex { tx, rx: mut replies } = duplex;
+            let Duplex {
+                tx, rx: mut replies, ..
+            } = duplex;
             let (relay, rx) = mpsc::channel(64);
             tokio::spawn(async move {
                 while let Some(reply) = replies.recv().await {
@@ -72,7 +74,7 @@ impl Dial for LossyTransport {
                     }
                 }
             });
-            Ok(Duplex { tx, rx })
+            Ok(Duplex::new(tx, rx))
         })
     }
 }

@@ -40,8 +40,8 @@ use tracing::{debug, warn};
 use crate::frame::{self, ConnectionError, FrameDecoder, Hello};
 use crate::secret::{self, FrameKeys, NodeSecrets, PendingProof};
 use crate::{
-    BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, Duplex, ListenerCounters, QUEUED_FRAMES_MAX,
-    increment_counter, tls,
+    BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, DeliveryProgress, Duplex, ListenerCounters,
+    QUEUED_FRAMES_MAX, increment_counter, tls,
 };
 
 /// Idle time before the first TCP keepalive probe, and the interval between probes. The connection is closed after
@@ -89,6 +89,9 @@ pub(crate) const ADMISSION_QUEUED_FRAMES_MAX: usize = 1;
 
 /// Time limit for sending the frames that are still queued after the local `Duplex::rx` has been dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often both ends of a connection report the progress of an incomplete frame. See [`DeliveryProgress`].
+const RECEIPT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A transport that opens connections to other nodes, over TCP or the simulator's network.
 pub trait Dial: fmt::Debug + Send + Sync + 'static {
@@ -630,6 +633,7 @@ async fn run_on_runtime<R: Send + 'static>(
 pub(crate) struct FrameQueues {
     incoming: mpsc::Sender<Bytes>,
     outgoing: mpsc::Receiver<Bytes>,
+    delivery: DeliveryProgress,
 }
 
 #[cfg(test)]
@@ -640,6 +644,7 @@ impl FrameQueues {
         Duplex {
             tx: self.incoming,
             rx: self.outgoing,
+            delivery: self.delivery,
         }
     }
 }
@@ -662,7 +667,13 @@ pub(crate) fn create_duplex(channel: Channel) -> (Duplex, FrameQueues) {
     };
     let (incoming, rx) = mpsc::channel(frames_max);
     let (tx, outgoing) = mpsc::channel(frames_max);
-    (Duplex { tx, rx }, FrameQueues { incoming, outgoing })
+    let duplex = Duplex::new(tx, rx);
+    let queues = FrameQueues {
+        incoming,
+        outgoing,
+        delivery: duplex.delivery.clone(),
+    };
+    (duplex, queues)
 }
 
 /// Transfers frames in both directions until either side closes the connection. `reader` and `writer` are the halves of
@@ -678,8 +689,14 @@ where
     W: AsyncWrite + Unpin,
 {
     let bytes_max = frame::frame_bytes_max(channel);
-    let mut reading = pin!(read_frames(reader, bytes_max, queues.incoming));
-    let mut writing = pin!(write_frames(writer, channel, queues.outgoing));
+    let receipt_due = Notify::new();
+    let reporter = ProgressReporter {
+        delivery: queues.delivery,
+        receipt_due: &receipt_due,
+        report_at: None,
+    };
+    let mut reading = pin!(read_frames(reader, bytes_max, queues.incoming, reporter));
+    let mut writing = pin!(write_frames(writer, channel, queues.outgoing, &receipt_due));
     tokio::select! {
         end = &mut reading => match end? {
             ReadStopReason::Peer => Ok(()),
@@ -725,10 +742,39 @@ impl QueueBudget {
     }
 }
 
+/// Reports the progress of slow frames to both ends of a connection.
+struct ProgressReporter<'a> {
+    delivery: DeliveryProgress,
+    /// Makes the writing half send a receipt.
+    receipt_due: &'a Notify,
+    /// When to report the frame that is incomplete now. Most frames are complete before then.
+    report_at: Option<Instant>,
+}
+
+impl ProgressReporter<'_> {
+    /// Inspects `decoder` after it has received bytes and returned all complete frames.
+    fn observe(&mut self, decoder: &mut FrameDecoder) {
+        if decoder.take_receipt() {
+            self.delivery.record();
+        }
+        if !decoder.has_incomplete_frame() {
+            self.report_at = None;
+            return;
+        }
+        let now = Instant::now();
+        if *self.report_at.get_or_insert(now + RECEIPT_INTERVAL) <= now {
+            self.report_at = Some(now + RECEIPT_INTERVAL);
+            self.delivery.record();
+            self.receipt_due.notify_one();
+        }
+    }
+}
+
 async fn read_frames<R>(
     mut reader: R,
     bytes_max: usize,
     incoming: mpsc::Sender<Bytes>,
+    mut reporter: ProgressReporter<'_>,
 ) -> Result<ReadStopReason, ConnectionError>
 where
     R: AsyncRead + Unpin,
@@ -747,6 +793,7 @@ where
                 permit.send(frame);
             }
         }
+        reporter.observe(&mut decoder);
         tokio::select! {
             got = reader.read_buf(decoder.read_buffer()) => if got? == 0 {
                 decoder.finish()?;
@@ -761,13 +808,25 @@ async fn write_frames<W>(
     mut writer: W,
     channel: Channel,
     mut outgoing: mpsc::Receiver<Bytes>,
+    receipt_due: &Notify,
 ) -> Result<(), ConnectionError>
 where
     W: AsyncWrite + Unpin,
 {
     let bytes_max = frame::frame_bytes_max(channel);
     let mut payloads = Vec::with_capacity(QUEUED_FRAMES_MAX);
-    while let Some(payload) = outgoing.recv().await {
+    let mut next_receipt = pin!(receipt_due.notified());
+    loop {
+        let payload = tokio::select! {
+            biased;
+            payload = outgoing.recv() => payload,
+            () = &mut next_receipt => {
+                next_receipt.set(receipt_due.notified());
+                write_all_vectored(&mut writer, &mut [IoSlice::new(&frame::encode_receipt())]).await?;
+                continue;
+            }
+        };
+        let Some(payload) = payload else { break };
         if channel == Channel::Service {
             // Many small requests share this connection. Yield so that other ready tasks can add frames to the batch.
             tokio::task::yield_now().await;

@@ -7,7 +7,11 @@
 //! ```text
 //!  hello   magic "QRLT" │ oldest u8 │ newest u8 │ channel u8 │ has secret file u8 │ cluster u64 │ crc32c u32
 //!  frame   length u32 │ crc32c u32 │ payload
+//!  receipt 0xffffffff │ crc32c u32
 //! ```
+//!
+//! A receipt may appear between frames. It reports that more bytes of an incomplete frame have arrived in the opposite
+//! direction.
 //!
 //! Invariants:
 //! * A frame's checksum also covers its length, so that a run of zeros does not decode as empty frames.
@@ -15,7 +19,7 @@
 
 use std::io::{self, IoSlice};
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 
 use crate::{Channel, FRAME_BYTES_MAX};
 
@@ -294,6 +298,13 @@ pub fn encode_header(payload: &[u8], bytes_max: usize) -> Result<[u8; HEADER_BYT
     Ok(header)
 }
 
+/// Encodes a receipt.
+pub fn encode_receipt() -> [u8; HEADER_BYTES] {
+    let mut receipt = [0xff; HEADER_BYTES];
+    receipt[4..].copy_from_slice(&compute_checksum([0xff; 4], &[]).to_le_bytes());
+    receipt
+}
+
 /// Interleaves headers and payloads for a vectored write, omitting empty payloads.
 pub fn interleave_frames<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [Bytes]) -> Vec<IoSlice<'a>> {
     let pairs = headers.iter().zip(payloads);
@@ -309,6 +320,7 @@ pub fn interleave_frames<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [B
 pub struct FrameDecoder {
     bytes_max: usize,
     buffer: BytesMut,
+    has_receipt: bool,
 }
 
 impl FrameDecoder {
@@ -317,6 +329,7 @@ impl FrameDecoder {
         Self {
             bytes_max,
             buffer: BytesMut::new(),
+            has_receipt: false,
         }
     }
 
@@ -343,6 +356,10 @@ impl FrameDecoder {
     /// Returns [`ConnectionError::TooLong`] or [`ConnectionError::Checksum`]. The decoder must not be used after an
     /// error.
     pub fn next_frame(&mut self) -> Result<Option<Bytes>, ConnectionError> {
+        while self.buffer.starts_with(&[0xff; 4]) && self.buffer.starts_with(&encode_receipt()) {
+            self.buffer.advance(HEADER_BYTES);
+            self.has_receipt = true;
+        }
         let Some(length) = self.next_payload_length() else {
             return Ok(None);
         };
@@ -362,6 +379,16 @@ impl FrameDecoder {
             return Err(ConnectionError::Checksum(length));
         }
         Ok(Some(payload))
+    }
+
+    /// Returns whether [`Self::next_frame`] has skipped a receipt since the last call.
+    pub fn take_receipt(&mut self) -> bool {
+        std::mem::take(&mut self.has_receipt)
+    }
+
+    /// Returns whether a part of a frame has been received.
+    pub fn has_incomplete_frame(&self) -> bool {
+        !self.buffer.is_empty()
     }
 
     /// Checks that the stream ended on a frame boundary.

@@ -40,7 +40,8 @@ use bytes::Bytes;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 
 pub use crate::connection::{Dial, PeerListener, TcpTransport};
 pub use crate::frame::ConnectionError;
@@ -93,6 +94,44 @@ pub struct Duplex {
     pub tx: mpsc::Sender<Bytes>,
     /// Receives frames from the peer. Yields `None` once the stream is closed.
     pub rx: mpsc::Receiver<Bytes>,
+    /// Reports the progress of frames that take a long time to deliver, in either direction.
+    pub delivery: DeliveryProgress,
+}
+
+impl Duplex {
+    /// Creates a stream whose frames arrive at once, so that there is no progress to report.
+    pub fn new(tx: mpsc::Sender<Bytes>, rx: mpsc::Receiver<Bytes>) -> Self {
+        Self {
+            tx,
+            rx,
+            delivery: DeliveryProgress::default(),
+        }
+    }
+}
+
+/// When a part of an incomplete frame last arrived, at either end of a stream. Clones share the value.
+///
+/// A frame of 2 MB takes a minute at 256 kbit/s, during which neither end receives a complete frame. Without this
+/// signal, a timeout could not distinguish such a link from a broken one.
+#[derive(Clone, Debug, Default)]
+pub struct DeliveryProgress(watch::Sender<Option<Instant>>);
+
+impl DeliveryProgress {
+    /// Records that a part of a frame has just arrived.
+    pub fn record(&self) {
+        self.0.send_replace(Some(Instant::now()));
+    }
+
+    /// Returns the time of the last progress, or `None` if no frame has been slow yet.
+    pub fn last_at(&self) -> Option<Instant> {
+        *self.0.borrow()
+    }
+
+    /// Waits for the next progress.
+    pub async fn wait_for_progress(&self) {
+        // This cannot fail, because `self` keeps the channel open.
+        let _ = self.0.subscribe().changed().await;
+    }
 }
 
 /// A function that provides the Tokio runtime for a [`Channel::Bulk`] connection. It is called once per connection.

@@ -385,6 +385,7 @@ impl FrameKeys {
         let Duplex {
             tx: out,
             rx: mut incoming,
+            delivery,
         } = duplex;
         let (tx, mut outgoing) = mpsc::channel::<Bytes>(ADMISSION_QUEUED_FRAMES_MAX);
         let (decrypted, rx) = mpsc::channel(ADMISSION_QUEUED_FRAMES_MAX);
@@ -420,7 +421,7 @@ impl FrameKeys {
                 sequence += 1;
             }
         });
-        Duplex { tx, rx }
+        Duplex { tx, rx, delivery }
     }
 }
 

@@ -42,7 +42,7 @@ impl FakePeer {
 fn connect_to_fake_peer() -> (Arc<MultiplexedConnection>, FakePeer) {
     let ((tx, requests), (peer, rx)) = (mpsc::channel(64), mpsc::channel(64));
     (
-        MultiplexedConnection::new(Duplex { tx, rx }),
+        MultiplexedConnection::new(Duplex::new(tx, rx)),
         FakePeer { requests, tx: peer },
     )
 }
@@ -188,7 +188,7 @@ impl Dial for StalledTransport {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let ((tx, requests), (responses, rx)) = (mpsc::channel(1), mpsc::channel(1));
         self.0.0.lock().unwrap().push((requests, responses));
-        Box::pin(async { Ok(Duplex { tx, rx }) })
+        Box::pin(async { Ok(Duplex::new(tx, rx)) })
     }
 }
 

@@ -163,7 +163,7 @@ async fn queued_frames_are_still_sent_after_duplex_is_dropped() {
 async fn dropping_sending_half_closes_stream() {
     let mut listener = TestListener::open().await;
     let (local, mut remote) = listener.dial(Channel::Control).await;
-    let Duplex { tx, mut rx } = local;
+    let Duplex { tx, mut rx, .. } = local;
     drop(tx);
     assert!(with_timeout(remote.rx.recv()).await.is_none());
     assert!(with_timeout(rx.recv()).await.is_none());
@@ -369,4 +369,29 @@ async fn stopping_listener_closes_its_connections() {
             .await
             .is_err()
     );
+}
+
+#[tokio::test]
+async fn both_ends_see_the_progress_of_a_slow_frame() {
+    let mut listener = TestListener::open().await;
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (relay_address, target) = (relay.local_addr().unwrap().to_string(), listener.address.clone());
+    tokio::spawn(async move {
+        let (mut from_dialer, mut to_dialer) = relay.accept().await.unwrap().0.into_split();
+        let (mut from_listener, mut to_listener) = TcpStream::connect(target).await.unwrap().into_split();
+        tokio::spawn(async move { tokio::io::copy(&mut from_listener, &mut to_dialer).await });
+        // Forward 10 KB/s, so that the frame takes much longer than the test.
+        let (mut ticks, mut buffer) = (tokio::time::interval(Duration::from_millis(10)), [0; 100]);
+        while let Ok(length @ 1..) = from_dialer.read(&mut buffer).await {
+            ticks.tick().await;
+            to_listener.write_all(&buffer[..length]).await.unwrap();
+        }
+    });
+    let mut local = make_transport().dial(&relay_address, Channel::Append).await.unwrap();
+    let (_, mut remote, _) = with_timeout(listener.accepted.recv()).await.unwrap();
+    local.tx.send(Bytes::from(vec![0; 1_000_000])).await.unwrap();
+    for end in [&mut remote, &mut local] {
+        with_timeout(end.delivery.wait_for_progress()).await;
+        assert!(end.rx.is_empty(), "a receipt is not a frame");
+    }
 }

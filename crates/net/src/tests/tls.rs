@@ -59,7 +59,7 @@ async fn frames_arrive_whole_and_in_order_both_ways() {
 
 /// Sends `frames` and returns the same number of received frames.
 async fn exchange_frames(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
-    let Duplex { tx, mut rx } = duplex;
+    let Duplex { tx, mut rx, .. } = duplex;
     let sending = async {
         for frame in frames {
             with_timeout(tx.send(frame.clone())).await.unwrap();

@@ -360,7 +360,7 @@ fn leader_commit(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
 
 /// Passes pipelined append requests to openraft, and sends the responses in order.
 async fn serve_appends(raft_node: &Arc<RaftNode>, duplex: Duplex) -> io::Result<()> {
-    let Duplex { tx, rx } = duplex;
+    let Duplex { tx, rx, .. } = duplex;
     // The arrival time and the leader's commit index for each request that has no response yet. The queue is bounded,
     // because openraft reads at most 64 requests ahead.
     let contacts = Arc::new(Mutex::new(VecDeque::new()));

@@ -343,7 +343,7 @@ impl AppendPipeline {
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
-        let Duplex { tx, rx } = duplex;
+        let Duplex { tx, rx, .. } = duplex;
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),

@@ -97,7 +97,7 @@ impl Transport for TestTransport {
                         let _unread = from_here;
                         from_there.closed().await;
                     });
-                    return Ok(Duplex { tx: to, rx: back });
+                    return Ok(Duplex::new(to, back));
                 }
                 Some(Fault::RejectsTransfers) if matches!(channel, Channel::Bulk) => {
                     return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
@@ -108,12 +108,9 @@ impl Transport for TestTransport {
                 Some(Fault::RejectsTransfers | Fault::RejectsControl) | None => {}
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
-            let remote = Duplex {
-                tx: from_there,
-                rx: from_here,
-            };
+            let remote = Duplex::new(from_there, from_here);
             tokio::spawn(async move { node.serve_peer_stream(channel, remote).await });
-            Ok(Duplex { tx: to, rx: back })
+            Ok(Duplex::new(to, back))
         })
     }
 }

@@ -244,12 +244,9 @@ impl Network {
         tokio::spawn(Flow::new(self.clone(), link.clone(), (from, to), processes.clone()).run(out, into_far));
         tokio::spawn(Flow::new(self.clone(), link, (to, from), processes).run(back, into_near));
         if let Some(front) = listener.front {
-            tokio::spawn(async move { front.accept(channel, Duplex { tx: far_tx, rx: far_rx }).await });
+            tokio::spawn(async move { front.accept(channel, Duplex::new(far_tx, far_rx)).await });
         }
-        Duplex {
-            tx: near_tx,
-            rx: near_rx,
-        }
+        Duplex::new(near_tx, near_rx)
     }
 
     /// Picks a random delay for a frame that is `bytes` bytes long.

@@ -107,13 +107,7 @@ async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
     let serving = node.clone();
     tokio::spawn(async move {
         serving
-            .serve_peer_stream(
-                Channel::Control,
-                Duplex {
-                    tx: response,
-                    rx: requests,
-                },
-            )
+            .serve_peer_stream(Channel::Control, Duplex::new(response, requests))
             .await
     });
     let header = StreamHeader {

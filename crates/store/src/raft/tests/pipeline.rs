@@ -74,7 +74,7 @@ where
         progress,
     };
     let requests = stream::iter([first.clone()]).chain(rest);
-    AppendPipeline::start(follower, requests.map(Ok), Duplex { tx, rx })
+    AppendPipeline::start(follower, requests.map(Ok), Duplex::new(tx, rx))
 }
 
 #[tokio::test]

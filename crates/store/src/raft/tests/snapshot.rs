@@ -62,7 +62,7 @@ async fn send_to_a_slow_follower(compresses: bool) {
         leader_id: LeaderId { term: 1, voted_for: 7 },
         committed: true,
     };
-    let sending = tokio::spawn(snapshot::send(Duplex { tx, rx }, vote, local, options));
+    let sending = tokio::spawn(snapshot::send(Duplex::new(tx, rx), vote, local, options));
 
     let mut next = async || {
         let frame = frames.recv().await.expect("more");
@@ -126,7 +126,7 @@ async fn keepalives_are_sent_while_spilling() {
     let (_responses, rx) = mpsc::channel(1);
     let (finish, finished) = oneshot::channel();
     let sending = tokio::spawn(async move {
-        let mut duplex = Duplex { tx, rx };
+        let mut duplex = Duplex::new(tx, rx);
         snapshot::with_keepalives(&mut duplex, Duration::from_millis(1), finished).await
     });
     for _ in 0..3 {
