@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use memory::{Reservation, Share};
-use net::{BoxFuture, Channel, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
+use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest};
 use service::read::BodyStream;
@@ -400,6 +400,12 @@ impl Peers for PeerClient {
         Box::pin(self.describe_over_channel(Channel::Service, address, timeout))
     }
 
+    fn last_delivery_at(&self, address: &str) -> Option<Instant> {
+        let slot = Arc::clone(self.lock_connections().get(address)?);
+        let connection = slot.try_lock().ok()?;
+        connection.as_ref()?.delivery.last_at()
+    }
+
     fn counters(&self) -> PeerCounters {
         let counters = self.counters();
         PeerCounters {
@@ -514,6 +520,7 @@ fn timeout_error(text: &str) -> io::Error {
 pub struct MultiplexedConnection {
     tx: mpsc::Sender<Bytes>,
     pending: Arc<PendingRequests>,
+    delivery: DeliveryProgress,
     is_stale: AtomicBool,
 }
 
@@ -549,6 +556,7 @@ pub struct PendingCall {
     connection: Arc<MultiplexedConnection>,
     id: u64,
     frames_received: u64,
+    delivered_at: Option<Instant>,
     response: oneshot::Receiver<ResponseStart>,
 }
 
@@ -568,6 +576,7 @@ impl MultiplexedConnection {
         Arc::new(Self {
             tx: duplex.tx,
             pending,
+            delivery: duplex.delivery,
             is_stale: AtomicBool::new(false),
         })
     }
@@ -593,6 +602,7 @@ impl MultiplexedConnection {
             connection: Arc::clone(self),
             id,
             frames_received: self.pending.frames_received.load(Ordering::Relaxed),
+            delivered_at: self.delivery.last_at(),
             response,
         }
     }
@@ -610,10 +620,11 @@ impl PendingCall {
         (&mut self.response).await.ok()
     }
 
-    /// Abandons a request that timed out. If the connection received no frames at all while the request waited, the
+    /// Abandons a request that timed out. If nothing at all was delivered while the request waited, the
     /// connection may be dead, so it is marked as stale and accepts no new requests.
     pub fn abandon_after_timeout(self) {
-        if self.connection.pending.frames_received.load(Ordering::Relaxed) == self.frames_received {
+        let frames_received = self.connection.pending.frames_received.load(Ordering::Relaxed);
+        if (frames_received, self.connection.delivery.last_at()) == (self.frames_received, self.delivered_at) {
             self.connection.is_stale.store(true, Ordering::Relaxed);
         }
     }

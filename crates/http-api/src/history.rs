@@ -95,7 +95,7 @@ impl MetricsSample {
             follower_lag_entries: status
                 .matched
                 .iter()
-                .map(|(name, matched)| (name.clone(), lag(matched)))
+                .filter_map(|(name, matched)| Some((name.clone(), lag(matched.as_ref()?))))
                 .collect(),
         })
     }

@@ -1248,6 +1248,18 @@ components:
         catching_up: { type: boolean, description: The node will become a voter after it has caught up. }
         applied_index: { type: integer, description: The index of the last log entry that the node has applied. }
         quarantine: { type: string, description: The reason that the node is quarantined. }
+        stalls:
+          type: array
+          description: The stalls that the node observes, on itself or on other nodes. Omitted if there are none.
+          items:
+            type: object
+            required: [node_id, cause, description, hint, seconds]
+            properties:
+              node_id: { type: string, description: The affected node. }
+              cause: { type: string, enum: [unreachable, replication, slow_fsync, disk_full] }
+              description: { type: string }
+              hint: { type: string, description: What an operator can do. }
+              seconds: { type: integer, description: The time since the stall was first reported. }
         time: { type: number }
         time_s: { type: string }
         error: { type: string }

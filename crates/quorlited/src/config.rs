@@ -327,6 +327,7 @@ fn build_store_config(
             duration::format_duration(config.election_timeout),
         )));
     }
+    config.leader_priority = parsed.int("raft-leader-priority");
     if let entries @ 1.. = parsed.uint("raft-snap") {
         config.snapshot_entries = entries;
     }

@@ -429,10 +429,12 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-log-level", Text, "WARN", "log level: ERROR, WARN, INFO or DEBUG; informational messages such as leader changes are logged at every \
          level except ERROR"),
     supported_flag("raft-heartbeat-timeout", Duration, "0s", "leader failure timeout: a follower starts an election if it receives no heartbeat for 1.5 to 2 times this \
-         duration; 0 means 400ms"),
+         duration, plus the round-trip time; the other timeouts between nodes scale with it; 0 means 500ms"),
     flag_with_support("raft-election-timeout", Duration, "0s", "election timeout for candidates; must be at least -raft-heartbeat-timeout", FlagSupport::Ignored("candidates use the same timeout as followers; set -raft-heartbeat-timeout instead")),
     supported_flag("raft-commit-timeout", Duration, "0s", "interval between the leader's heartbeats, at most half of -raft-heartbeat-timeout; 0 means a quarter of \
-         -raft-heartbeat-timeout (100ms by default)"),
+         -raft-heartbeat-timeout if that is set, and otherwise 100ms"),
+    supported_flag("raft-leader-priority", Int, "0", "preference for this node as the leader; a voter that has been healthy for a minute takes over from a leader \
+         with a lower priority; may be negative"),
     flag_with_support("raft-leader-lease-timeout", Duration, "0s", "leader lease duration; must be at most -raft-heartbeat-timeout", FlagSupport::Ignored("the leader lease is derived from -raft-heartbeat-timeout")),
     supported_flag("raft-apply-timeout", Duration, "10s", "maximum time that a write waits to be appended to the Raft log"),
     supported_flag("raft-snap", Uint, "8192", "number of new Raft log entries that triggers a snapshot and log compaction"),
@@ -441,7 +443,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("compress-snap-transport", Bool, "false", "compress the database snapshots that this node sends to other nodes"),
     supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies only when this node creates a cluster (use quorlite settings \
          afterward)"),
-    supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes are rejected when less is available"),
+    supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes that grow the database are rejected when less is available"),
     supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
          0 disables scheduled checks"),
     supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),

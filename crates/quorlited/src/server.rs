@@ -60,9 +60,6 @@ use crate::process::{
 };
 use crate::{allocator, extensions};
 
-/// Timeout for transferring leadership at shutdown. If the transfer takes longer, the node continues to shut down.
-const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
 /// a long-running write could delay the exit for hours.
 const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -342,6 +339,7 @@ impl RunningServer {
         info!(signal = name, "stopping");
         process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
+        self.node.announce_shutdown();
         let queue = self.service.queue();
         let dropped_earlier = queue.dropped_count();
         queue.begin_drain();
@@ -429,7 +427,7 @@ async fn transfer_leadership_before_shutdown(node: &Node) {
     if !node.is_leader() || !has_others {
         return;
     }
-    match node.transfer_leadership(None, LEADERSHIP_TRANSFER_TIMEOUT).await {
+    match node.hand_over_leadership().await {
         Ok(()) => info!("transferred leadership"),
         Err(error) => warn!(%error, "could not transfer leadership"),
     }

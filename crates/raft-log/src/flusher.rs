@@ -338,6 +338,7 @@ impl Flusher {
         }
         if let Some(last) = batch.items.last() {
             state.drop_pending_through(last.ticket);
+            state.completed_ticket = last.ticket;
         }
         if !self.buffer.is_empty() {
             state.flushes += 1;

@@ -58,6 +58,8 @@ pub struct LogStatus {
     /// Total size in bytes of the records that are accepted but not yet durable. The log does not limit this size, so
     /// the caller must apply backpressure.
     pub pending_bytes: u64,
+    /// Whether any operation is not durable yet.
+    pub is_flushing: bool,
     /// Number of batches fsynced since the log was opened.
     pub flushes: u64,
     /// Bytes written since the log was opened, including frame headers.
@@ -146,6 +148,17 @@ impl Log {
         Ok(())
     }
 
+    /// Writes the current vote again, which changes nothing but tests the disk. Does not block; see
+    /// [`LogStatus::is_flushing`]. Does nothing if no vote has been saved, or if the log has stopped.
+    pub fn probe_disk(&self) {
+        let mut state = self.shared.lock_state();
+        if let Some(vote) = state.accepted.vote.clone().filter(|_| state.stop_reason.is_none()) {
+            state.enqueue(LogOperation::Vote(vote), None);
+        }
+        drop(state);
+        self.shared.wake_flusher();
+    }
+
     /// Saves the committed position without blocking or triggering an fsync. The position is written with a later
     /// batch, no earlier than the record that it refers to. After a crash, the log may therefore report an older
     /// position.
@@ -209,6 +222,7 @@ impl Log {
             segments: state.segments.len(),
             disk_bytes: state.segments.iter().map(|segment| segment.header.bytes).sum::<u64>() + pool_bytes,
             pending_bytes: state.pending_bytes(),
+            is_flushing: state.completed_ticket < state.last_ticket,
             flushes: state.flushes,
             written_bytes: state.written_bytes,
             failure: state
@@ -347,6 +361,8 @@ pub(crate) struct LogState {
     pub segments: VecDeque<Arc<LogSegment>>,
     /// Why the log was closed or failed. Once this is set, all operations are rejected.
     pub stop_reason: Option<Error>,
+    /// The ticket of the last operation that is durable.
+    pub completed_ticket: u64,
     pub flushes: u64,
     pub written_bytes: u64,
     /// Index of the first accepted record. Meaningless if the log is empty.
@@ -403,6 +419,7 @@ impl LogState {
             flushed,
             segments,
             stop_reason: None,
+            completed_ticket: 0,
             flushes: 0,
             written_bytes: 0,
             pending: VecDeque::new(),

@@ -345,6 +345,7 @@ impl Service {
             applied_index: status.applied.0,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,
+            stalls: status.stalls.iter().map(Into::into).collect(),
         })
     }
 

@@ -33,6 +33,7 @@ use net::{BoxFuture, ConnectionError};
 use protocol::request::WriteReply;
 use protocol::rows::RowEncoder;
 use store::member::{NodeId, Peer};
+use store::node::status::Stall;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -47,9 +48,6 @@ use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, authorize};
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// Maximum time that a request waits for a leadership transfer.
-const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// Default timeout for a forwarded request that does not specify one.
 const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
@@ -57,8 +55,16 @@ const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 /// SQL may be what crashed the leader.
 const ATTEMPTS_WITHOUT_RESPONSE_MAX: u32 = 2;
 
-/// A peer that is not the leader is considered failed if it does not respond to a probe within this time.
+/// A peer that is not the leader is considered failed if it does not respond to a probe within this time, plus
+/// [`PROBE_ROUND_TRIPS`].
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Number of round trips that a probe takes if it has to open a connection with TLS.
+const PROBE_ROUND_TRIPS: u32 = 6;
+
+/// On a slow link, a request of more than this many bytes can take longer than its timeout to reach the leader and then
+/// the leader's followers.
+const SLOW_REQUEST_BYTES_MIN: usize = 64 * 1024;
 
 /// Replaces [`PROBE_TIMEOUT`] for an operation that can be resent to a new leader. The former leader was already silent
 /// for an election timeout before the probe, and abandoning it costs only a retry.
@@ -354,7 +360,7 @@ impl Service {
 impl Backend {
     /// Like [`Peers::forward`], but the time to wait for a response depends on whether `peer` is alive. The wait ends
     /// before `deadline` if the peer is frozen or partitioned, and continues after `deadline` while the leader may
-    /// still be executing the operation's SQL.
+    /// still be executing the operation's SQL, or receiving and replicating a large request.
     async fn forward(
         &self,
         peer: &Peer,
@@ -375,7 +381,10 @@ impl Backend {
             }
         }
         let operation = forwarded.operation.as_ref();
-        let execution_time = operation.and_then(|operation| operation.execution_time_max(&self.node));
+        let execution_time = match bytes > SLOW_REQUEST_BYTES_MIN {
+            true => Some(EXECUTION_WAIT_MAX),
+            false => operation.and_then(|operation| operation.execution_time_max(&self.node)),
+        };
         let extended = deadline + execution_time.unwrap_or_default().min(EXECUTION_WAIT_MAX);
         let can_run_elsewhere = operation.is_some_and(|operation| {
             operation.retryability() == Retryability::Safe && !matches!(operation.runs_on(), RunsOn::Node(_))
@@ -387,6 +396,7 @@ impl Backend {
                 // other peer, such as a former leader, must respond to a probe.
                 if self.node.leader().is_none_or(|leader| leader.id != peer.id)
                     && (Instant::now() >= deadline || !self.responds_to_probe(peer, can_run_elsewhere).await)
+                    && !self.is_receiving_request(peer)
                 {
                     return;
                 }
@@ -402,12 +412,20 @@ impl Backend {
         }
     }
 
+    /// Returns whether a large request is still on its way to `peer`. A probe has to wait behind such a request.
+    fn is_receiving_request(&self, peer: &Peer) -> bool {
+        let progress_at = self.peers.last_delivery_at(&peer.address);
+        progress_at.is_some_and(|at| at.elapsed() < PROBE_TIMEOUT)
+    }
+
     /// Returns whether a probe of `peer` ends in time. `can_run_elsewhere` is true if the waiting operation can be
     /// resent to a new leader.
     async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
-        let deadline = Instant::now() + PROBE_TIMEOUT;
-        let mut probe = self.peers.describe(&peer.address, 2 * PROBE_TIMEOUT);
-        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT, &mut probe)
+        let latency = self.node.latency_to(peer);
+        let timeout = PROBE_TIMEOUT + PROBE_ROUND_TRIPS * latency;
+        let deadline = Instant::now() + timeout;
+        let mut probe = self.peers.describe(&peer.address, 2 * timeout);
+        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT + latency, &mut probe)
             .await
             .is_ok()
         {
@@ -585,7 +603,7 @@ impl<'s> RetryState<'s> {
             }
             RouteError::Transferring => {
                 self.transfer_deadline
-                    .get_or_insert(Instant::now() + LEADER_TRANSFER_TIMEOUT);
+                    .get_or_insert(Instant::now() + self.backend.node.stall_timeout());
             }
             RouteError::Failed(_) => {}
         }
@@ -637,6 +655,10 @@ pub trait Peers: Send + Sync + 'static {
     /// Fetches the description of the node at an inter-node address.
     fn describe<'a>(&'a self, address: &'a str, timeout: Duration)
     -> BoxFuture<'a, Result<NodeDescription, PeerError>>;
+    /// Returns when a part of a slow request last reached the node at `address`; see [`net::DeliveryProgress`].
+    fn last_delivery_at(&self, _address: &str) -> Option<Instant> {
+        None
+    }
     /// Returns the counters of requests to and from the other nodes.
     fn counters(&self) -> PeerCounters;
     /// Returns the peer's address and the number of pending requests for each open connection to another node.
@@ -751,6 +773,41 @@ pub struct NodeDescription {
     /// The node's cluster ID; 0 if it is not in a cluster.
     #[prost(fixed64, tag = "11")]
     pub cluster: u64,
+    /// The stalls that the node observes, on itself or on other nodes.
+    #[prost(message, repeated, tag = "20")]
+    pub stalls: Vec<StallRecord>,
+}
+
+/// A [`Stall`], as it is encoded in messages between nodes and in the HTTP API.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct StallRecord {
+    /// The user-assigned ID of the affected node.
+    #[prost(string, tag = "1")]
+    pub node_id: String,
+    /// The identifier of the probable cause, e.g. `slow_fsync`.
+    #[prost(string, tag = "2")]
+    pub cause: String,
+    /// The problem, for an operator.
+    #[prost(string, tag = "3")]
+    pub description: String,
+    /// What an operator can do about the problem.
+    #[prost(string, tag = "4")]
+    pub hint: String,
+    /// The number of seconds since the stall was first reported.
+    #[prost(uint64, tag = "5")]
+    pub seconds: u64,
+}
+
+impl From<&Stall> for StallRecord {
+    fn from(stall: &Stall) -> Self {
+        Self {
+            node_id: stall.node.clone(),
+            cause: stall.cause.name().to_owned(),
+            description: stall.cause.description().to_owned(),
+            hint: stall.cause.hint().to_owned(),
+            seconds: stall.duration.as_secs(),
+        }
+    }
 }
 
 /// A node's identity, as it is encoded in messages between nodes.

@@ -25,10 +25,11 @@ pub struct Config {
     pub voter: bool,
     /// Interval at which the leader sends heartbeats.
     pub heartbeat_interval: Duration,
-    /// Base duration of the election timeout. After each request from the leader, a follower considers that leader
-    /// alive for this long (the leader's lease). If there is no further contact, the follower starts an election after
-    /// a random delay of 1.5 to 2 times this duration, counted from the last request.
+    /// Base duration of the election timeout. A follower starts an election after 1.5 to 2 times this duration without
+    /// contact with the leader, plus the measured round-trip time. The other timeouts between nodes scale with it.
     pub election_timeout: Duration,
+    /// A healthy voter takes over leadership from a voter with a lower priority (`-raft-leader-priority`).
+    pub leader_priority: i64,
     /// Whether to enforce foreign keys (`-fk`).
     pub foreign_keys: bool,
     /// The SQLite extensions that are available on this node.
@@ -60,7 +61,7 @@ pub struct Config {
     /// Lower bound on the timeout for applying one committed entry. If an entry runs longer than this, and far longer
     /// than on the other voters, this node enters quarantine and resyncs.
     pub slow_apply_time_min: Duration,
-    /// Minimum free disk space, in bytes. With less free space, writes are rejected.
+    /// Minimum free disk space, in bytes. With less free space, writes that grow the database are rejected.
     pub disk_watermark: u64,
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
     /// indefinitely (invariant D10).
@@ -100,9 +101,8 @@ pub struct Config {
 impl Config {
     /// Returns the default configuration for a voter.
     ///
-    /// The leader sends a heartbeat every 100 ms. A follower starts an election after 400 ms without contact plus a
-    /// random 200 to 400 ms, so a failed leader is usually replaced within a second. These values were chosen by
-    /// measurement; see docs/operations/troubleshooting.md.
+    /// The leader sends a heartbeat every 100 ms. A follower starts an election after 750 to 1,000 ms without contact,
+    /// so on a LAN a failed leader is usually replaced within a second. See docs/operations/multi-region.md.
     pub fn new(dir: PathBuf, name: String, address: String) -> Self {
         Self {
             dir,
@@ -110,7 +110,8 @@ impl Config {
             address,
             voter: true,
             heartbeat_interval: Duration::from_millis(100),
-            election_timeout: Duration::from_millis(400),
+            election_timeout: Duration::from_millis(500),
+            leader_priority: 0,
             foreign_keys: false,
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
@@ -142,6 +143,12 @@ impl Config {
             log: raft_log::LogOptions::default(),
             sqlite_version: sqlite::version().to_owned(),
         }
+    }
+
+    /// Returns how long work that involves other nodes or the disk may make no progress before it is abandoned. This is
+    /// 10 seconds, unless the election timeout was raised above 2 seconds.
+    pub fn stall_timeout(&self) -> Duration {
+        Duration::from_secs(10).max(self.election_timeout.saturating_mul(5))
     }
 }
 

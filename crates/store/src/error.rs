@@ -35,7 +35,7 @@ pub enum Error {
     #[error("the database is being restored from a backup")]
     Restoring,
     /// The disk is nearly full. The request was definitely not appended.
-    #[error("disk nearly full: {free} bytes free, but writes require at least {watermark}; free some disk space")]
+    #[error("disk nearly full: {free} bytes free, but this write requires at least {watermark}; free some disk space")]
     DiskFull {
         /// Free disk space, in bytes.
         free: u64,

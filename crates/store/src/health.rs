@@ -127,6 +127,31 @@ struct State {
     /// When this node last started a verification.
     last_verification: Option<Instant>,
     origin: Option<DatabaseOrigin>,
+    fitness: Fitness,
+}
+
+/// How well a node could serve as the leader, in its own assessment. See `node::leadership`.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct Fitness {
+    /// The node's `-raft-leader-priority`.
+    #[prost(sint64, tag = "1")]
+    pub priority: i64,
+    /// False if the node has any problem that makes it a bad leader, including those below, or is shutting down.
+    #[prost(bool, tag = "2")]
+    pub is_healthy: bool,
+    /// How long the node has been healthy and in contact with a leader, in milliseconds.
+    #[prost(uint64, tag = "3")]
+    pub healthy_for_ms: u64,
+    #[prost(bool, tag = "4")]
+    pub is_fsync_slow: bool,
+    #[prost(bool, tag = "5")]
+    pub is_disk_full: bool,
+    /// Free disk space above the watermark, in bytes.
+    #[prost(uint64, tag = "6")]
+    pub disk_headroom_bytes: u64,
+    /// True if the node is the leader, and its replication to a quorum makes no progress.
+    #[prost(bool, tag = "7")]
+    pub is_replication_stalled: bool,
 }
 
 /// A node's report on the state of its database.
@@ -168,6 +193,7 @@ pub(crate) struct HealthReport {
     pub opened_at_index: u64,
     /// The requests that have recently crashed a leader, as far as the node knows.
     pub request_crashes: Vec<RequestCrash>,
+    pub fitness: Fitness,
 }
 
 impl ReplicaHealth {
@@ -196,10 +222,12 @@ impl ReplicaHealth {
         })
     }
 
-    /// Returns this node's report on its own database. Only the hashes, the SQLite version and the quarantine and
-    /// verification state are set. The caller fills in the other fields.
+    /// Returns this node's report on its own database. Only the hashes, the SQLite version, the fitness and the
+    /// quarantine and verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
+        let fitness = self.state.lock().fitness;
         HealthReport {
+            fitness,
             state_hashes: self.state_hashes.all(),
             quarantine: self.quarantine.reason(),
             quarantines: self.quarantine.history(),
@@ -214,6 +242,16 @@ impl ReplicaHealth {
     /// Replaces the stored peer reports. This discards the previous reports of peers that did not respond.
     pub(crate) fn set_peer_reports(&self, reports: BTreeMap<NodeId, HealthReport>) {
         self.state.lock().peers = reports;
+    }
+
+    /// Sets the fitness that this node reports to its peers.
+    pub(crate) fn set_fitness(&self, fitness: Fitness) {
+        self.state.lock().fitness = fitness;
+    }
+
+    /// Returns the fitness in the last report of `peer`, or `None` if the peer did not respond.
+    pub(crate) fn peer_fitness(&self, peer: NodeId) -> Option<Fitness> {
+        self.state.lock().peers.get(&peer).map(|report| report.fitness)
     }
 
     /// Returns whether `peer` reported that it is in quarantine. Such a node must not become the leader.

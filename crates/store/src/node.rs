@@ -16,11 +16,14 @@ pub mod archive;
 pub mod backup;
 mod changes;
 mod consistency_check;
+mod disk_space;
 pub mod extensions;
+mod leadership;
 pub mod load;
 mod maintenance;
 mod open;
 mod sqlite_versions;
+mod stalls;
 pub mod status;
 pub mod transaction;
 mod write_lock;
@@ -48,12 +51,13 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
+use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
-use crate::node::maintenance::DiskSpace;
 use crate::node::open::FlushThread;
-use crate::node::status::NodeStatus;
+use crate::node::status::{NodeStatus, Stall};
 use crate::node::write_lock::WriteLock;
 use crate::node::write_queue::{WriteOptions, WriteQueue};
+use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
 
@@ -95,7 +99,11 @@ pub(crate) struct Inner {
     pub snapshot_at_start: (u64, u64),
     /// The highest index known to be committed at startup.
     pub committed_at_start: u64,
-    pub disk_space: DiskSpace,
+    pub disk_space: Arc<DiskSpace>,
+    /// The stalls that the maintenance loop last observed.
+    pub stalls: Mutex<Vec<Stall>>,
+    /// Set when shutdown begins, so that this node is not chosen as the next leader.
+    pub is_leaving: AtomicBool,
     /// Set during shutdown to close incoming peer streams.
     pub closing: watch::Sender<bool>,
     /// The thread that writes and fsyncs the log. [`Node::shutdown`] takes the handle and joins the thread.
@@ -456,8 +464,9 @@ impl Node {
         Box::pin(async move { self.inner.raft_node.remove_member(name, policy).await })
     }
 
-    /// Transfers leadership to the voter named `target`, or to the most up-to-date voter if `target` is `None`, and
-    /// waits for that voter to take over. The request is repeated if the voter does not start an election in time.
+    /// Transfers leadership to the voter named `target`, or to the best voter if `target` is `None`, and waits for that
+    /// voter to take over. The voters' priorities do not undo such a transfer. If the voter makes no progress, this node
+    /// steps down, and the other voters hold an election.
     ///
     /// # Errors
     ///
@@ -468,7 +477,34 @@ impl Node {
         target: Option<&'a str>,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.inner.raft_node.transfer_leadership(target, timeout).await })
+        let raft_node = &self.inner.raft_node;
+        Box::pin(raft_node.transfer_leadership(target, TransferOrigin::Manual, timeout))
+    }
+
+    /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.
+    pub fn announce_shutdown(&self) {
+        self.inner.is_leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// Transfers leadership to the best voter before a shutdown. Unlike after [`Self::transfer_leadership`], a voter with
+    /// a higher priority can take over later.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::transfer_leadership`].
+    pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
+        let (raft_node, timeout) = (&self.inner.raft_node, self.stall_timeout());
+        Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic, timeout))
+    }
+
+    /// Returns [`Config::stall_timeout`].
+    pub fn stall_timeout(&self) -> Duration {
+        self.inner.config.stall_timeout()
+    }
+
+    /// Returns the time within which `peer` usually answers a request, or zero if that is unknown.
+    pub fn latency_to(&self, peer: &Peer) -> Duration {
+        self.inner.raft_node.links.latency(peer.id.0)
     }
 
     /// Returns the cluster members according to this node's log.
@@ -504,9 +540,9 @@ impl Node {
         self.inner.raft_node.is_leader()
     }
 
-    /// Returns whether Raft considers this node the leader, even if it has lost contact with its quorum.
+    /// Returns whether this node was elected and has not stepped down, even if no quorum has responded to it yet.
     pub fn is_leader(&self) -> bool {
-        self.inner.raft_node.with_metrics(membership::is_elected)
+        self.inner.raft_node.ensure_elected().is_ok()
     }
 
     fn is_voter(&self) -> bool {
@@ -625,6 +661,11 @@ impl Node {
         let snapshot = *inner.raft_node.progress.last_snapshot.borrow();
         let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
         let applied_state = &inner.raft_node.progress.apply_status;
+        let members = membership::members(metrics.membership_config.membership());
+        let round_trip = |member: &ClusterMember| {
+            let link = inner.raft_node.links.find(member.peer.id.0)?;
+            Some((member.peer.name.clone(), link.status.round_trip()?))
+        };
         NodeStatus {
             peer: inner.peer.clone(),
             leader: inner.raft_node.leader(),
@@ -638,7 +679,9 @@ impl Node {
             applied: (*inner.raft_node.progress.applied.borrow(), applied_term),
             snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
             purged: log.purged.map_or(0, |at| at.index),
-            members: membership::members(metrics.membership_config.membership()),
+            stalls: inner.stalls.lock().clone(),
+            round_trips: members.iter().filter_map(round_trip).collect(),
+            members,
             cluster_id: membership::cluster_id(metrics.membership_config.membership()),
             is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
             membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),

@@ -9,11 +9,18 @@
 //!                           └───────► state_machine ──► apply
 //! ```
 //!
+//! All timing is handled outside openraft, by [`election`] and [`heartbeats`].
+//!
 //! See "openraft pitfalls" in ARCHITECTURE.md for the openraft behaviors that this module works around.
 
 pub(crate) mod codec;
+mod contact;
 pub(crate) mod control;
+pub(crate) mod dialer;
+pub(crate) mod election;
+mod heartbeats;
 pub(crate) mod large_entries;
+pub(crate) mod link;
 pub(crate) mod log_check;
 pub(crate) mod log_storage;
 pub(crate) mod membership;
@@ -26,37 +33,45 @@ pub(crate) mod runtime;
 pub(crate) mod snapshot;
 pub(crate) mod state_machine;
 pub(crate) mod testing;
+pub(crate) mod timeouts;
+pub(crate) mod transfer;
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
+use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use openraft::{Config, ServerState, SnapshotPolicy};
+use openraft::{Config, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use protocol::request::WriteReply;
 use protocol::{Position, fault};
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 use tracing::warn;
 
 use crate::database::Databases;
-use crate::environment::Runner;
+use crate::environment::{Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::member::Role;
 use crate::member::{NodeId, Peer};
 use crate::raft::codec::VoteMessage;
+use crate::raft::contact::LeaderContactState;
+use crate::raft::election::CampaignState;
+use crate::raft::heartbeats::PendingTransfer;
+use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
+use crate::raft::log_storage::LogStorage;
 use crate::raft::messages::StreamHeader;
-use crate::raft::network::{AddressBook, PeerDialer};
 use crate::raft::progress::{ApplyRetryMode, NodeProgress};
 use crate::raft::proposal::{AppendRequest, Proposal, TypeConfig, position};
 use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
 use crate::raft::state_machine::StateMachine;
+use crate::raft::timeouts::Timeouts;
 
 #[cfg(test)]
 mod tests;
@@ -66,13 +81,11 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// its reply after it is applied, or an error. The stream ends early if Raft stops.
 pub(crate) type ProposalResults = BoxStream<'static, Result<(Position, WriteReply), Error>>;
 pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
+/// Signals changes of the vote, the role or the membership. The channel closes when Raft stops.
+type ServerMetricsWatcher = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
 
-/// Number of election timeouts without contact after which a follower presumes that the leader has failed. The leader's
-/// lease expires after the first timeout, an election starts during the second, and a new leader would have sent a
-/// request by the end of the third.
-///
-/// Likewise, a leader that receives no responses from a quorum for this long presumes that it has lost its quorum.
-const MISSED_ELECTION_TIMEOUTS_MAX: u32 = 3;
+/// The value of all of openraft's timeouts, in milliseconds: about a century. See [`election`].
+const OPENRAFT_TIMEOUT_MS: u64 = 100 * 365 * 24 * 3600 * 1000;
 
 /// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
 const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -90,16 +103,35 @@ pub(crate) struct RaftNode {
     /// Batches linearizable reads while this node is a follower, and fetches one read index from the leader per batch.
     follower_rounds: Arc<ConfirmationRounds<FollowerReadIndex>>,
     leader_contact: Mutex<LeaderContactState>,
+    /// This node must not act as the leader in this term or an earlier one, because it has stepped down or has seen
+    /// another leader. openraft learns that only after an fsync, which may never finish.
+    ended_term: AtomicU64,
+    campaign: Mutex<CampaignState>,
+    pending_transfer: Mutex<Option<PendingTransfer>>,
+    /// The last term whose leader reported that an operator ended it, or 0.
+    manually_ended_term: AtomicU64,
+    storage: LogStorage,
     log_check: LogConsistencyCheck,
-    dialer: PeerDialer,
+    random: Arc<dyn Random>,
     /// Serializes the addition of members.
     join_lock: Semaphore,
     /// Serializes membership changes.
     membership_lock: Arc<Semaphore>,
-    pub(crate) addresses: Arc<AddressBook>,
+    pub(crate) links: Arc<PeerLinks>,
+    pub(crate) timeouts: Timeouts,
     pub(crate) progress: Arc<NodeProgress>,
     pub(crate) databases: Arc<Databases>,
     pub(crate) runner: Runner,
+}
+
+/// The error of a task that ends because Raft has stopped. [`RaftNode::wait_stopped`] reports the reason.
+#[derive(Clone, Copy, Debug)]
+struct RaftStopped;
+
+impl From<Fatal<TypeConfig>> for RaftStopped {
+    fn from(_: Fatal<TypeConfig>) -> Self {
+        Self
+    }
 }
 
 impl RaftNode {
@@ -107,31 +139,40 @@ impl RaftNode {
         raft: Raft,
         progress: Arc<NodeProgress>,
         databases: Arc<Databases>,
-        dialer: PeerDialer,
-        runner: Runner,
-        log_check: LogConsistencyCheck,
+        links: Arc<PeerLinks>,
+        environment: &Environment,
+        (storage, log_check): (LogStorage, LogConsistencyCheck),
     ) -> Self {
-        let leader_rounds = ConfirmationRounds::new(LeaderReadIndex(raft.clone()));
-        let follower_rounds = ConfirmationRounds::new(FollowerReadIndex {
+        let timeouts = links.dialer.timeouts;
+        let leader_source = LeaderReadIndex {
             raft: raft.clone(),
-            dialer: dialer.clone(),
-            control: tokio::sync::Mutex::new(None),
-        });
+            timeout: timeouts.stall,
+        };
+        let follower_source = FollowerReadIndex {
+            raft: raft.clone(),
+            links: links.clone(),
+        };
         Self {
-            id: dialer.me,
+            id: links.dialer.me,
             metrics: raft.metrics(),
             raft,
-            leader_rounds,
-            follower_rounds,
+            leader_rounds: ConfirmationRounds::new(leader_source, timeouts.stall),
+            follower_rounds: ConfirmationRounds::new(follower_source, timeouts.stall),
             leader_contact: Mutex::default(),
+            ended_term: AtomicU64::new(0),
+            campaign: Mutex::default(),
+            pending_transfer: Mutex::default(),
+            manually_ended_term: AtomicU64::new(0),
+            storage,
             log_check,
-            addresses: dialer.addresses.clone(),
-            dialer,
+            random: environment.random.clone(),
             join_lock: Semaphore::new(1),
             membership_lock: Arc::new(Semaphore::new(1)),
+            links,
+            timeouts,
             progress,
             databases,
-            runner,
+            runner: environment.runner,
         }
     }
 
@@ -143,9 +184,17 @@ impl RaftNode {
         &self.raft
     }
 
-    /// Returns a client for `peer`, which connects on its first request.
-    pub(crate) fn connect_to(&self, peer: &Peer) -> control::ControlClient {
-        control::ControlClient::new(self.dialer.clone(), peer.clone())
+    /// Closes the links to former members. On a follower that may be elected, opens the streams that it would then need.
+    /// Called periodically.
+    pub(crate) fn maintain_links(&self) {
+        let (config, is_elected) =
+            self.with_metrics(|metrics| (metrics.membership_config.clone(), membership::is_elected(metrics)));
+        let membership = config.membership();
+        self.links.close_unused(|id| membership.get_node(&id).is_some());
+        if !is_elected && membership.voter_ids().any(|id| id == self.id.0) {
+            let links = membership.voter_ids().filter_map(|id| self.links.find(id));
+            links.for_each(|link| link.open_spare_stream());
+        }
     }
 
     /// Returns a copy of the current metrics. This is too slow for per-request code, which should use
@@ -158,78 +207,6 @@ impl RaftNode {
     /// their lock is not reentrant.
     pub(crate) fn with_metrics<T>(&self, read: impl FnOnce(&RaftMetrics) -> T) -> T {
         read(&self.metrics.borrow_watched())
-    }
-
-    /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
-    ///
-    /// openraft's own view is not sufficient, because openraft keeps reporting the leader of the current term until
-    /// another leader is elected, which never happens after quorum loss.
-    pub(crate) fn leader(&self) -> Option<Peer> {
-        self.with_metrics(|metrics| {
-            let leader = membership::leader(metrics)?;
-            let is_active = if leader.id == self.id {
-                self.has_quorum_contact(metrics)
-            } else {
-                self.has_leader_contact()
-            };
-            is_active.then_some(leader)
-        })
-    }
-
-    /// Returns whether [`Self::leader`] is this node.
-    pub(crate) fn is_leader(&self) -> bool {
-        self.with_metrics(|metrics| {
-            let is_member = metrics.membership_config.membership().get_node(&self.id.0).is_some();
-            is_member && membership::is_elected(metrics) && self.has_quorum_contact(metrics)
-        })
-    }
-
-    /// Returns true if this node is the leader, and false if another node is.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::NotLeader`] if no leader is known.
-    pub(crate) fn check_leadership(&self) -> Result<bool, Error> {
-        if self.is_leader() {
-            return Ok(true);
-        }
-        let leader = self.leader().ok_or(Error::NotLeader { leader: None })?;
-        Ok(leader.id == self.id)
-    }
-
-    /// Returns whether any node, including this one, was recently an active leader. If that is the case but no leader
-    /// is known now, an election is probably in progress and a new leader can be expected soon.
-    pub(crate) fn expects_leader(&self) -> bool {
-        let leader_contact = self.last_leader_contact();
-        let last_active = leader_contact.at.max(leader_contact.last_led_at);
-        last_active.is_some_and(|at| at.elapsed() < self.contact_timeout())
-    }
-
-    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
-    /// the case now. Called periodically.
-    pub(crate) fn record_leadership(&self) {
-        if self.with_metrics(|metrics| membership::is_elected(metrics) && self.has_quorum_contact(metrics)) {
-            self.leader_contact.lock().last_led_at = Some(Instant::now());
-        }
-    }
-
-    /// Returns whether this node has recently received a request from a leader.
-    pub(crate) fn has_leader_contact(&self) -> bool {
-        self.last_leader_contact()
-            .at
-            .is_some_and(|at| at.elapsed() < self.contact_timeout())
-    }
-
-    /// Returns whether a quorum has recently responded to this leader. In openraft, a leader does not step down when it
-    /// loses its quorum.
-    fn has_quorum_contact(&self, metrics: &RaftMetrics) -> bool {
-        let last_ack = metrics.last_quorum_acked.as_ref();
-        membership::is_only_voter(metrics)
-            || last_ack.is_some_and(|at| openraft::Instant::elapsed(&**at) < self.contact_timeout())
-    }
-
-    fn contact_timeout(&self) -> Duration {
-        MISSED_ELECTION_TIMEOUTS_MAX * Duration::from_millis(self.raft.config().election_timeout_max)
     }
 
     /// Calls `condition` on every metrics change until it returns a value. Returns `None` if Raft has stopped.
@@ -260,12 +237,12 @@ impl RaftNode {
 
     /// Returns this node's role.
     pub(crate) fn role(&self) -> Role {
-        match self.with_metrics(|metrics| metrics.state) {
-            ServerState::Leader => Role::Leader,
+        self.with_metrics(|metrics| match metrics.state {
+            ServerState::Leader if self.is_elected(metrics) => Role::Leader,
             ServerState::Candidate => Role::Candidate,
-            ServerState::Learner | ServerState::Follower => Role::Follower,
+            ServerState::Leader | ServerState::Learner | ServerState::Follower => Role::Follower,
             ServerState::Shutdown => Role::Shutdown,
-        }
+        })
     }
 
     /// Bootstraps a new cluster. See [`crate::node::Node::initialize`].
@@ -309,18 +286,13 @@ impl RaftNode {
         }
     }
 
-    /// Starts an election immediately. Has no effect while a leader's lease is valid.
+    /// Starts an election immediately, without a pre-vote.
     pub(crate) async fn trigger_election(&self) -> Result<(), Error> {
         self.raft
             .trigger()
             .elect(false)
             .await
             .map_err(|error| convert_fatal_error(&error))
-    }
-
-    /// Sets whether this node starts an election when it loses contact with the leader.
-    pub(crate) fn set_elections_enabled(&self, enabled: bool) {
-        self.raft.runtime_config().elect(enabled);
     }
 
     /// Stops Raft on this node. The shutdown runs in its own task so that it cannot be canceled, because openraft would
@@ -334,6 +306,7 @@ impl RaftNode {
         if let Err(error) = stopping.await.flatten() {
             warn!(%error, "Raft did not stop cleanly");
         }
+        self.links.close_unused(|_| false);
     }
 
     /// Stops the node if it started with fewer entries than it had acknowledged to the leader, or if the leader's log
@@ -377,7 +350,7 @@ impl RaftNode {
 
     /// Returns whether this process opened the stream itself, i.e. has connected to its own address.
     pub(crate) fn is_own_stream(&self, header: &StreamHeader) -> bool {
-        header.from == self.id.0 && header.process_id == self.dialer.process_id
+        header.from == self.id.0 && header.process_id == self.links.dialer.process_id
     }
 
     /// Stops this node if another process responds at this node's address with this node's identity. One of the two
@@ -391,7 +364,7 @@ impl RaftNode {
         });
         let Some(me) = me else { return };
         let address = me.address.clone();
-        if !control::is_running_elsewhere(&self.dialer, me).await {
+        if !control::is_running_elsewhere(&self.links.dialer, me).await {
             return;
         }
         self.shutdown().await;
@@ -400,25 +373,6 @@ impl RaftNode {
              copy of the data directory; stop the other process first, or start this one with a new data directory \
              and its own address"
         ));
-    }
-
-    /// Records that a request from the current leader arrived at time `at` and reported the commit index `committed`.
-    /// Must not be called for a request with a stale term.
-    pub(crate) fn record_leader_contact(&self, at: Instant, committed: u64) {
-        let mut leader_contact = self.leader_contact.lock();
-        leader_contact.at = leader_contact.at.max(Some(at));
-        if leader_contact.first_committed == 0 {
-            leader_contact.first_committed = committed;
-        }
-        if committed > leader_contact.committed {
-            leader_contact.committed = committed;
-            leader_contact.committed_advanced_at = Some(at);
-        }
-    }
-
-    /// Returns the time of the last contact with a leader, and the commit indexes that leaders have reported.
-    pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
-        *self.leader_contact.lock()
     }
 
     /// Confirms this node's leadership, and returns the index that must be applied before a linearizable read may run.
@@ -544,47 +498,15 @@ impl RaftNode {
     }
 }
 
-/// The last contact with a leader, and the commit index that leaders have reported.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LeaderContactState {
-    /// Time of the last request from a leader.
-    pub at: Option<Instant>,
-    /// The highest commit index that a leader has reported.
-    pub committed: u64,
-    /// The first commit index that a leader reported to this process.
-    pub first_committed: u64,
-    /// When `committed` last advanced.
-    pub committed_advanced_at: Option<Instant>,
-    /// When this node was last observed to be the leader and in contact with a quorum.
-    pub last_led_at: Option<Instant>,
-}
-
-impl LeaderContactState {
-    /// Returns zero if `applied` has reached the reported commit index. Otherwise returns the time since that commit
-    /// index last advanced.
-    pub(crate) fn time_behind(&self, applied: u64) -> Duration {
-        if self.committed <= applied {
-            Duration::ZERO
-        } else {
-            self.committed_advanced_at.map_or(Duration::ZERO, |at| at.elapsed())
-        }
-    }
-}
-
-/// Returns openraft's configuration.
-///
-/// A follower starts an election after the leader's lease of `election_timeout` expires, plus a random delay of 0.5 to
-/// 1 times `election_timeout`.
-pub(crate) fn make_openraft_config(heartbeat: Duration, election_timeout: Duration) -> Config {
-    let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1);
+/// Returns openraft's configuration, in which nothing ever times out. See [`election`].
+pub(crate) fn make_openraft_config() -> Config {
     Config {
         cluster_name: "quorlite".to_owned(),
-        heartbeat_interval: millis(heartbeat),
-        election_timeout_min: millis(election_timeout / 2).max(millis(heartbeat) + 1),
-        election_timeout_max: millis(election_timeout).max(millis(heartbeat) + 2),
-        // openraft disables pre-vote by default. Without pre-vote, a partitioned node disrupts the cluster when it
-        // reconnects.
-        enable_pre_vote: Some(true),
+        enable_tick: false,
+        heartbeat_interval: OPENRAFT_TIMEOUT_MS,
+        election_timeout_min: OPENRAFT_TIMEOUT_MS + 1,
+        election_timeout_max: OPENRAFT_TIMEOUT_MS + 2,
+        removed_leader_step_down: StepDownPolicy::Never,
         // openraft enables this option by default, which would let a restarted leader resume leadership based only on
         // its stored vote.
         enable_leader_restore: Some(false),
@@ -605,8 +527,8 @@ pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
         // The write was definitely not appended.
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
             ForwardReason::LeadershipTransfer => Error::TransferInProgress,
-            // After `LeaseExpired`, this node is still nominally the leader, but the error must not redirect the client
-            // back to this node. openraft names no leader in that case, so the error contains no redirect.
+            // `LeaseExpired` means that no quorum has acknowledged this leader yet. The error must not redirect the
+            // client back to this node. openraft names no leader in that case, so the error contains no redirect.
             ForwardReason::LeaseExpired | ForwardReason::NotLeader => Error::NotLeader {
                 leader: forwarded_leader(&forward),
             },

@@ -18,9 +18,11 @@ use serde_json::{Value, json};
 use service::node::ClusterMember;
 use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
 use service::route::PeerError;
+use service::route::StallRecord;
 use service::{Error, FailureKind, Permission, Service};
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::status::describe_stall;
 use crate::endpoint::{self, ApiRoute, GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
@@ -61,6 +63,7 @@ struct ReportedStatus {
     version: String,
     is_leader: bool,
     quarantine: String,
+    stalls: Vec<StallRecord>,
     applied_index: u64,
     elapsed: Duration,
 }
@@ -100,6 +103,7 @@ async fn describe_node(service: &Service, member: ClusterMember, timeout: Durati
             version: description.version,
             is_leader: description.is_leader,
             quarantine: description.quarantine,
+            stalls: description.stalls,
             applied_index: description.applied_index,
             elapsed: began.elapsed(),
         }),
@@ -138,6 +142,10 @@ impl NodeReport {
             .boolean(reported.is_some_and(|reported| reported.is_leader));
         if let Some(reported) = reported.filter(|reported| !reported.quarantine.is_empty()) {
             json.key("quarantine").string(&reported.quarantine);
+        }
+        if let Some(reported) = reported.filter(|reported| !reported.stalls.is_empty()) {
+            json.key("stalls")
+                .tree(&reported.stalls.iter().map(describe_stall).collect());
         }
         if self.member.catching_up {
             json.key("catching_up").boolean(true);

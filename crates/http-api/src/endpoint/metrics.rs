@@ -302,11 +302,27 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
     page.begin_family(
         name,
         Gauge,
-        "Number of log entries by which each follower lags behind the leader; reported by the leader.",
+        "Number of log entries by which each follower lags behind the leader, or NaN if unknown; reported by the leader.",
     );
     for (follower, matched) in &status.matched {
-        let lag = status.last_log.0.saturating_sub(*matched);
+        let lag = matched.map_or(f64::NAN, |matched| status.last_log.0.saturating_sub(matched) as f64);
         page.write_sample(name, &[("follower", follower)], lag);
+    }
+    let name = "quorlite_raft_round_trip_seconds";
+    page.begin_family(
+        name,
+        Gauge,
+        "Smoothed round-trip time in seconds to each member that has responded to this node.",
+    );
+    for (member, round_trip) in &status.round_trips {
+        page.write_sample(name, &[("member", member)], round_trip.as_secs_f64());
+    }
+    let name = "quorlite_stalled";
+    let help =
+        "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync or disk_full.";
+    page.begin_family(name, Gauge, help);
+    for stall in &status.stalls {
+        page.write_sample(name, &[("member", &stall.node), ("cause", stall.cause.name())], 1);
     }
 }
 

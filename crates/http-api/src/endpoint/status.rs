@@ -15,6 +15,7 @@ use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, Role, StateHash, panic_counts, sqlite_version,
 };
+use service::route::StallRecord;
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
@@ -518,6 +519,7 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "nodes": nodes,
         "raft": raft_section(state, &status),
         "divergence": divergence_section(&status.health),
+        "stalls": status.stalls.iter().map(|stall| describe_stall(&stall.into())).collect::<Value>(),
         "clock_skew": clock_skew_section(&status),
         "idempotency_keys": idempotency_keys_section(&status.known_keys),
         "load_check": load_check_section(&status),
@@ -594,6 +596,17 @@ fn describe_member(member: &ClusterMember) -> Value {
         node["catching_up"] = json!(true);
     }
     node
+}
+
+/// Describes a stall, for `/status` and `/nodes`.
+pub(super) fn describe_stall(stall: &StallRecord) -> Value {
+    json!({
+        "node_id": stall.node_id,
+        "cause": stall.cause,
+        "description": stall.description,
+        "hint": stall.hint,
+        "seconds": stall.seconds,
+    })
 }
 
 fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {

@@ -52,6 +52,8 @@ const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid"];
 /// listed here because the test cannot read them from a sample.
 const UNSAMPLED_LABELS: &[(&str, &str)] = &[
     ("quorlite_raft_follower_lag_entries", "follower"),
+    ("quorlite_raft_round_trip_seconds", "member"),
+    ("quorlite_stalled", "member, cause"),
     ("quorlite_task_panics_total", "task"),
 ];
 

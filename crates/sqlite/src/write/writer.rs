@@ -301,19 +301,26 @@ impl DatabaseWriter {
         disk::begin_transaction();
     }
 
+    /// Returns the size of the database, including the changes of the current transaction, in bytes.
+    pub fn file_bytes(&self) -> Result<u64, Error> {
+        self.measure_pages("page_count")
+    }
+
     /// Returns the size of the database without its free pages, in bytes.
     pub fn used_bytes(&self) -> Result<u64, Error> {
+        Ok(self.file_bytes()?.saturating_sub(self.measure_pages("freelist_count")?))
+    }
+
+    /// Returns the size in bytes of the pages that `pragma` counts.
+    fn measure_pages(&self, pragma: &str) -> Result<u64, Error> {
         disk::clear_failure();
         let pages = self
             .engine()
             .run_internal_operation("measure the database", |cached_connection| {
                 let connection = cached_connection.connection();
-                let count = |name| {
-                    connection
-                        .pragma_query_value(None, name, |row| row.get::<_, i64>(0))
-                        .map_err(to_sql_error)
-                };
-                Ok(count("page_count")? - count("freelist_count")?)
+                connection
+                    .pragma_query_value(None, pragma, |row| row.get::<_, i64>(0))
+                    .map_err(to_sql_error)
             })?;
         Ok(pages.unsigned_abs() * self.page_bytes)
     }

@@ -89,6 +89,11 @@ impl Applier {
         })
     }
 
+    /// Returns the size of the database, including the changes of the open batch, in bytes.
+    pub(crate) fn file_bytes(&self) -> Result<u64, Error> {
+        self.database().writer.file_bytes()
+    }
+
     /// Returns the size of the database without its free pages, in bytes.
     pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
         self.database().writer.used_bytes()

@@ -19,9 +19,6 @@ use crate::health::HealthReport;
 use crate::member::NodeId;
 use crate::node::{Inner, Node};
 
-/// Timeout for one attempt to enable change capture.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
-
 impl Node {
     /// Returns the row changes retained on this node.
     pub fn changes(&self) -> &ChangeLog {
@@ -79,7 +76,7 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
     if !is_requested || !node.is_active_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
         return;
     }
-    if let Err(error) = node.enable_change_capture(PROPOSE_TIMEOUT).await {
+    if let Err(error) = node.enable_change_capture(inner.config.stall_timeout()).await {
         warn!(%error, "could not enable change capture");
     }
 }

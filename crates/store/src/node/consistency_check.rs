@@ -2,7 +2,8 @@
 //!
 //! Every few seconds, each node fetches recent state hashes from all other nodes and compares them index by index. For
 //! example, if nodes a and b report one hash at index 512 and node c reports another, all three raise an alarm. Node c
-//! also enters quarantine, transfers leadership if it is the leader, and downloads the leader's database.
+//! also enters quarantine, [gives up leadership](super::leadership) if it is the leader, and downloads the leader's
+//! database.
 //!
 //! ```text
 //!  health reports ──► compare_hashes ──► alarms
@@ -23,7 +24,7 @@ use prost::Message;
 use protocol::fault;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use tracing::{info, warn};
+use tracing::warn;
 
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
@@ -32,8 +33,7 @@ use crate::member::{ClusterMember, NodeId, Peer};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
-use crate::raft::control::{self, HealthPoller};
-use crate::raft::{RaftNode, snapshot};
+use crate::raft::{RaftNode, control, snapshot};
 
 mod corruption;
 #[cfg(test)]
@@ -42,12 +42,6 @@ mod tests {
     mod schedule;
 }
 
-/// Timeout for one attempt to transfer leadership.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Timeout for proposing a verification.
-const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Minimum time between verifications that are triggered by suspected corruption.
 const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
@@ -55,11 +49,6 @@ const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const RESYNC_BACKOFF_MIN: Duration = Duration::from_secs(1);
 
 const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
-
-/// A quarantined or blocked node normally does not run for election. If the cluster has had no leader for this many
-/// election timeouts, the node runs anyway, since it may have the only complete log. If it wins, it then transfers
-/// leadership.
-const LEADERLESS_ELECTION_TIMEOUTS_MAX: u32 = 10;
 
 /// A node enters quarantine once it has spent this many times as long on one entry as the slowest voter that has
 /// applied the entry.
@@ -92,7 +81,6 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 
 /// State carried from one consistency check to the next.
 struct HealthMonitor {
-    poller: HealthPoller,
     schedule: PersistentSchedule,
     upgrade: UpgradeMonitor,
     corruption: CorruptionMonitor,
@@ -104,9 +92,6 @@ struct HealthMonitor {
     /// only one alarm.
     tie: Option<HashPoint>,
     resync_task: Option<JoinHandle<()>>,
-    /// When this node last knew of a leader. Tracked only while the node avoids running for election because it is
-    /// quarantined or blocked on a log entry.
-    leader_seen_at: Option<Instant>,
     /// When this node last requested a verification because of suspected corruption.
     verification_requested_at: Option<Instant>,
 }
@@ -115,7 +100,6 @@ impl HealthMonitor {
     fn new(inner: &Inner) -> Self {
         let now_us = inner.environment.clock.now_us();
         Self {
-            poller: HealthPoller::default(),
             schedule: PersistentSchedule::open(
                 &inner.config.dir,
                 "verified",
@@ -129,7 +113,6 @@ impl HealthMonitor {
             quarantines: BTreeMap::new(),
             tie: None,
             resync_task: None,
-            leader_seen_at: None,
             verification_requested_at: None,
         }
     }
@@ -147,7 +130,7 @@ impl HealthMonitor {
             .map(|member| member.peer.clone())
             .filter(|peer| peer.id != me)
             .collect();
-        let reports = self.poller.poll(&inner.raft_node, peers).await;
+        let reports = control::fetch_health_reports(&inner.raft_node, &peers).await;
         health.set_peer_reports(reports.clone());
         let clock_offsets = reports
             .iter()
@@ -166,7 +149,7 @@ impl HealthMonitor {
         self.compare_sqlite_versions(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
-        self.step_down_and_resync(inner).await;
+        self.resync_if_needed(inner);
         reset_feed_if_pending(&inner.raft_node).await;
         let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
         self.verify_if_due(inner, is_requested).await;
@@ -276,34 +259,14 @@ impl HealthMonitor {
         self.reported.retain(|node| result.minority.contains_key(node));
     }
 
-    /// Makes this node step down and resync if it is quarantined, or is blocked on an entry while other voters are
-    /// applying entries. The node transfers leadership, and runs for election only if the cluster stays without a
-    /// leader.
-    async fn step_down_and_resync(&mut self, inner: &Arc<Inner>) {
+    /// Starts a resync if this node is quarantined, or is blocked on an entry that the leader has applied.
+    fn resync_if_needed(&mut self, inner: &Arc<Inner>) {
         let raft_node = &inner.raft_node;
         let quarantine = &raft_node.progress.health.quarantine;
         if !quarantine.is_active() && !inner.should_step_down() {
-            if self.leader_seen_at.take().is_some() {
-                raft_node.set_elections_enabled(true);
-            }
             return;
         }
         quarantine.persist(inner.databases.current().number());
-        let leader_seen_at = self.leader_seen_at.get_or_insert_with(Instant::now);
-        if raft_node.leader().is_some() {
-            *leader_seen_at = Instant::now();
-        }
-        raft_node.set_elections_enabled(
-            leader_seen_at.elapsed() > LEADERLESS_ELECTION_TIMEOUTS_MAX * inner.config.election_timeout,
-        );
-        if raft_node.ensure_elected().is_ok() {
-            match raft_node.transfer_leadership(None, TRANSFER_TIMEOUT).await {
-                Ok(()) => info!("transferred leadership because this node is quarantined or blocked on an entry"),
-                Err(error) => {
-                    warn!(%error, "this node is quarantined or blocked on an entry, but could not transfer leadership")
-                }
-            }
-        }
         if needs_resync(raft_node) && self.resync_task.as_ref().is_none_or(JoinHandle::is_finished) {
             self.resync_task = Some(tokio::spawn(resync(Arc::downgrade(inner))));
         }
@@ -329,7 +292,7 @@ impl HealthMonitor {
             self.verification_requested_at = Some(Instant::now());
         }
         let node = Node { inner: inner.clone() };
-        if let Err(error) = node.verify(VERIFY_TIMEOUT).await {
+        if let Err(error) = node.verify(inner.config.stall_timeout()).await {
             warn!(%error, "could not start a cluster-wide database verification");
         }
     }

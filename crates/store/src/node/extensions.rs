@@ -15,7 +15,6 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use protocol::entry::{ClusterSettings, ExtensionId, ExtensionSet, SettingsChange};
 use sqlite::Extensions;
@@ -30,9 +29,6 @@ use crate::node::{Inner, Node};
 
 #[cfg(test)]
 mod tests;
-
-/// Timeout for one attempt to change the enabled extensions.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Compares the extensions that are available on each member. If all members have the same set, the leader enables that
 /// set.
@@ -80,7 +76,7 @@ pub(crate) async fn enable_if_agreed(
         ..SettingsChange::default()
     };
     match (Node { inner: inner.clone() })
-        .change_settings(change, PROPOSE_TIMEOUT)
+        .change_settings(change, inner.config.stall_timeout())
         .await
     {
         Ok(_) => info!(

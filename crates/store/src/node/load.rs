@@ -84,7 +84,10 @@ impl Node {
     /// call pauses before it returns, so that the load does not starve their writes.
     pub fn append_chunk(&self, chunk: LoadChunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.inner.check_writable()?;
+            if self.inner.disk_space.is_full() {
+                return Err(self.inner.disk_space.full_error());
+            }
+            self.inner.check_not_paused()?;
             let (started, proposals_before) = (Instant::now(), self.inner.write_queue.submitted_count());
             let reply = self
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)

@@ -1,15 +1,10 @@
-//! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements and disk space
-//! monitoring.
+//! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements, and monitoring for
+//! [stalls](super::stalls).
 //!
-//! Invariants:
-//!
-//! * A snapshot only makes the applied index durable. It copies no data and never blocks writes.
-//! * Writes are rejected when free disk space falls below a watermark, before the disk is actually full. All replicas
-//!   store the same data, so their disks tend to fill up at the same time.
+//! Invariant: a snapshot only makes the applied index durable. It copies no data and never blocks writes.
 
 use std::future::Future;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -22,6 +17,8 @@ use crate::apply::{Applier, MaintenanceTimes};
 use crate::config::Config;
 use crate::error::{Error, error_chain};
 use crate::node::consistency_check::PersistentSchedule;
+use crate::node::leadership::LeadershipRule;
+use crate::node::stalls::StallMonitor;
 use crate::node::{Inner, Node, changes};
 use crate::raft::proposal::LogId;
 use crate::raft::{RaftMetrics, RaftNode, membership};
@@ -77,10 +74,12 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     };
     let mut observed = ObservedCluster::default();
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
-    let [mut snapshots, mut membership_changes, mut expiries] = <[TaskSlot; 3]>::default();
+    let (mut stalls, mut leadership) = (StallMonitor::new(), LeadershipRule::new());
+    let [mut snapshots, mut membership_changes, mut expiries, mut transfers] = <[TaskSlot; 4]>::default();
     loop {
+        let is_polling = observed.has_membership_change || stalls.is_timing_fsync();
         // `changed` returns immediately if entries were applied since the last iteration.
-        if observed.has_membership_change || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
+        if is_polling || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
             tokio::time::sleep(BUSY_INTERVAL).await;
         }
         let Some(inner) = inner.upgrade() else { return };
@@ -93,6 +92,15 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         inner.disk_space.update();
         if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
             inner.disk_space.update();
+        }
+        let metrics = inner.raft_node.metrics();
+        leadership.assess(&inner, &metrics, stalls.observe(&inner, &metrics));
+        if let Some(transfer) = transfers
+            .is_idle()
+            .then(|| leadership.decide(&inner, &metrics))
+            .flatten()
+        {
+            transfers.spawn_if_idle(|| transfer);
         }
         inner.databases.readers().release_idle_snapshots();
         let can_snapshot = snapshot_checked.elapsed() >= SNAPSHOT_INTERVAL_MIN;
@@ -118,8 +126,12 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 struct TaskSlot(Option<JoinHandle<()>>);
 
 impl TaskSlot {
+    fn is_idle(&self) -> bool {
+        self.0.as_ref().is_none_or(JoinHandle::is_finished)
+    }
+
     fn spawn_if_idle<F: Future<Output = ()> + Send + 'static>(&mut self, work: impl FnOnce() -> F) {
-        if self.0.as_ref().is_none_or(JoinHandle::is_finished) {
+        if self.is_idle() {
             self.0 = Some(tokio::spawn(work()));
         }
     }
@@ -128,7 +140,9 @@ impl TaskSlot {
 /// The cluster state as of the previous maintenance iteration.
 #[derive(Default)]
 struct ObservedCluster {
-    leader: Option<u64>,
+    /// The last known leader and its term, and whether it is still presumed to be alive.
+    leader: Option<(u64, u64)>,
+    has_leader: bool,
     /// Log ID of the latest membership entry.
     membership: Option<LogId>,
     /// The term in which this node is the leader, and when that was first observed.
@@ -140,8 +154,9 @@ struct ObservedCluster {
 
 /// Handles leader and membership changes.
 fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
-    log_leader_change(inner, &mut observed.leader);
+    log_leader_change(inner, observed);
     inner.raft_node.record_leadership();
+    inner.raft_node.maintain_links();
     let leader_term = |metrics: &RaftMetrics| membership::is_elected(metrics).then_some(metrics.current_term);
     let was_leader = observed.leader_since.is_some();
     observed.leader_since = update_leader_since(observed.leader_since, inner.raft_node.with_metrics(leader_term));
@@ -156,7 +171,7 @@ fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
         let config = &metrics.membership_config;
         if *config.log_id() != observed.membership {
             observed.membership = *config.log_id();
-            inner.raft_node.addresses.update(config.membership());
+            inner.raft_node.links.dialer.addresses.update(config.membership());
             // Adopt the cluster ID only from a membership that includes this node. After quorum-loss recovery, a node
             // may receive entries from before the recovery, which list the old cluster's members.
             if config.membership().get_node(&inner.peer.id.0).is_some() {
@@ -179,39 +194,34 @@ fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Opt
 }
 
 /// Logs leader changes and updates the election metrics.
-fn log_leader_change(inner: &Inner, observed: &mut Option<u64>) {
-    let (leader, term) = inner
-        .raft_node
-        .with_metrics(|metrics| (metrics.current_leader, metrics.current_term));
-    if leader == *observed {
+fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
+    let (raft_node, counters) = (&inner.raft_node, &inner.raft_node.progress.metrics);
+    let metrics = raft_node.metrics();
+    let term = metrics.current_term.max(raft_node.last_leader_contact().term);
+    let leader = raft_node.find_leader(&metrics);
+    let had_leader = std::mem::replace(&mut observed.has_leader, leader.is_some());
+    let Some(id) = leader else {
+        if had_leader {
+            info!(term, "this node does not know of a leader");
+        }
         return;
+    };
+    let (is_new, is_own) = (
+        observed.leader.replace((id, term)) != Some((id, term)),
+        id == metrics.id,
+    );
+    if is_new {
+        counters.leader_changes.fetch_add(1, Ordering::Relaxed);
+        counters.elections_won.fetch_add(is_own.into(), Ordering::Relaxed);
     }
-    *observed = leader;
-    if leader.is_some() {
-        inner
-            .raft_node
-            .progress
-            .metrics
-            .leader_changes
-            .fetch_add(1, Ordering::Relaxed);
-    }
-    match observed {
-        Some(id) if *id == inner.peer.id.0 => {
-            inner
-                .raft_node
-                .progress
-                .metrics
-                .elections_won
-                .fetch_add(1, Ordering::Relaxed);
-            info!(term, "became leader");
-        }
-        Some(id) => {
-            let leader = inner
-                .raft_node
-                .with_metrics(|metrics| membership::describe_member(metrics, *id));
-            info!(term, leader, "following leader");
-        }
-        None => info!(term, "this node does not know of a leader"),
+    if is_own && is_new {
+        info!(term, "became leader");
+    } else if !is_own && (is_new || !had_leader) {
+        info!(
+            term,
+            leader = membership::describe_member(&metrics, id),
+            "following leader"
+        );
     }
 }
 
@@ -219,8 +229,8 @@ fn log_leader_change(inner: &Inner, observed: &mut Option<u64>) {
 /// timeout.
 fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
     let leader_for = observed.leader_since?.1.elapsed();
-    let find_member =
-        |metrics: &RaftMetrics| membership::find_member_to_reap(metrics, inner.config.reap_timeouts, leader_for);
+    let (links, timeouts) = (&inner.raft_node.links, inner.config.reap_timeouts);
+    let find_member = |metrics: &RaftMetrics| membership::find_member_to_reap(metrics, links, timeouts, leader_for);
     inner.raft_node.with_metrics(find_member)
 }
 
@@ -440,14 +450,8 @@ async fn request_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error
 pub(crate) fn is_ready(inner: &Inner) -> bool {
     let leader = inner.raft_node.with_metrics(|metrics| {
         let is_from_current_term = |id: &LogId| id.leader_id.term == metrics.current_term;
-        let has_leader = membership::is_elected(metrics)
-            || metrics.current_leader.is_some_and(|id| id != metrics.id) && inner.raft_node.has_leader_contact();
-        has_leader.then(|| {
-            (
-                metrics.current_leader,
-                metrics.last_applied.as_ref().is_some_and(is_from_current_term),
-            )
-        })
+        let leader = inner.raft_node.find_leader(metrics)?;
+        Some((leader, metrics.last_applied.as_ref().is_some_and(is_from_current_term)))
     });
     let Some((leader, has_applied_current_term)) = leader else {
         return false;
@@ -456,7 +460,7 @@ pub(crate) fn is_ready(inner: &Inner) -> bool {
         return true;
     }
     let applied = *inner.raft_node.progress.applied.borrow();
-    let caught_up = if leader == Some(inner.peer.id.0) {
+    let caught_up = if leader == inner.peer.id.0 {
         has_applied_current_term
     } else {
         let contact = inner.raft_node.last_leader_contact();
@@ -495,68 +499,7 @@ pub(crate) async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
     }
 }
 
-/// Free space on the data directory's disk, as last measured by the maintenance loop. Writes are rejected while the
-/// free space is below `watermark` bytes.
-pub(crate) struct DiskSpace {
-    dir: PathBuf,
-    watermark: u64,
-    free: AtomicU64,
-}
-
-impl DiskSpace {
-    pub(crate) fn new(dir: &Path, watermark: u64) -> Self {
-        let disk_space = Self {
-            dir: dir.to_owned(),
-            watermark,
-            free: AtomicU64::new(u64::MAX),
-        };
-        disk_space.update();
-        disk_space
-    }
-
-    /// Fails with [`Error::DiskFull`] if free space is below the watermark.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        let free = self.free.load(Ordering::Relaxed);
-        if free >= self.watermark {
-            Ok(())
-        } else {
-            Err(Error::DiskFull {
-                free,
-                watermark: self.watermark,
-            })
-        }
-    }
-
-    /// Returns the number of free bytes above the watermark, or 0 if free space is below the watermark.
-    pub(crate) fn headroom_bytes(&self) -> u64 {
-        self.free.load(Ordering::Relaxed).saturating_sub(self.watermark)
-    }
-
-    fn update(&self) {
-        let Ok(stat) = rustix::fs::statvfs(&self.dir) else {
-            return;
-        };
-        let free = stat.f_bavail.saturating_mul(stat.f_frsize);
-        let before = self.free.swap(free, Ordering::Relaxed);
-        match (before >= self.watermark, free >= self.watermark) {
-            (true, false) => warn!(free, watermark = self.watermark, "disk nearly full; rejecting writes"),
-            (false, true) => info!(free, "disk space is available again; accepting writes"),
-            (true, true) | (false, false) => {}
-        }
-    }
-}
-
 impl Inner {
-    /// Checks that this node can accept a write.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::DiskFull`] if free disk space is below the watermark. See also [`Self::check_not_paused`].
-    pub(crate) fn check_writable(&self) -> Result<(), Error> {
-        self.disk_space.check()?;
-        self.check_not_paused()
-    }
-
     /// Checks that this node has not paused applying entries.
     ///
     /// # Errors

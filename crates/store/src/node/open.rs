@@ -30,18 +30,21 @@ use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
 use crate::member::{NodeId, Peer};
+use crate::node::disk_space::DiskSpace;
 use crate::node::load::{self, LoadChecks};
-use crate::node::maintenance::{self, DiskSpace};
+use crate::node::maintenance;
 use crate::node::write_lock::WriteLock;
 use crate::node::write_queue::{WriteQueue, proposer};
 use crate::node::{Inner, Node, consistency_check, extensions};
+use crate::raft::dialer::PeerDialer;
+use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::{self, LogStorage};
-use crate::raft::network::{NetworkFactory, PeerDialer};
+use crate::raft::network::NetworkFactory;
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::Membership;
 use crate::raft::state_machine::{EntrySource, StateMachine};
-use crate::raft::{self, Raft, RaftNode, membership, runtime};
+use crate::raft::{self, Raft, RaftNode, election, membership};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
 use crate::supervisor::{restart_on_panic, stop_on_panic};
@@ -100,7 +103,9 @@ impl Node {
         })
         .await?;
         let inner = Arc::new(Inner {
-            disk_space: DiskSpace::new(&config.dir, config.disk_watermark),
+            disk_space: Arc::new(DiskSpace::new(&config)),
+            stalls: Mutex::default(),
+            is_leaving: AtomicBool::new(false),
             settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
             write_queue: Arc::new(WriteQueue::new()),
             write_lock: WriteLock::new(config.transactions),
@@ -178,6 +183,7 @@ fn open_log(
             let (log, flusher) = raft_log::open(environment.disk.clone(), options)?;
             tokio::spawn(flush_inline(
                 flusher,
+                log.clone(),
                 work,
                 environment.clock.clone(),
                 environment.random.clone(),
@@ -188,11 +194,20 @@ fn open_log(
 }
 
 /// The simulator's flush loop. The simulated clock determines how long each fsync takes.
-async fn flush_inline(mut flusher: Flusher, work: Arc<Notify>, clock: Arc<dyn Clock>, random: Arc<dyn Random>) {
+async fn flush_inline(
+    mut flusher: Flusher,
+    log: Log,
+    work: Arc<Notify>,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+) {
     loop {
+        if log.status().is_flushing {
+            tokio::time::sleep(clock.simulated_flush_delay(random.next())).await;
+        }
         match flusher.step() {
             FlushStep::Idle => work.notified().await,
-            FlushStep::Progress => tokio::time::sleep(clock.simulated_flush_delay(random.next())).await,
+            FlushStep::Progress => {}
             // Raft receives any failure through the append callbacks, and `maintenance::stop_on_raft_exit` stops the
             // node.
             FlushStep::Closed => return,
@@ -385,18 +400,12 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         progress,
         flags: _,
     } = parts;
-    let raft_config = raft::make_openraft_config(config.heartbeat_interval, config.election_timeout)
+    let raft_config = raft::make_openraft_config()
         .validate()
-        .map_err(|error| Error::Membership(format!("invalid Raft timeouts: {error}")))?;
-    let dialer = PeerDialer {
-        me: id,
-        process_id: environment.random.next(),
-        transport: environment.transport.clone(),
-        addresses: Arc::default(),
-        acknowledged: Arc::default(),
-    };
+        .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
+    let links = Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment)));
     let network = NetworkFactory {
-        dialer: dialer.clone(),
+        links: links.clone(),
         runner: environment.runner,
         progress: progress.clone(),
         databases: databases.clone(),
@@ -408,16 +417,16 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         .replay_committed()
         .await
         .map_err(Error::io("could not apply the committed entries"))?;
-    let raft = Raft::new(id.0, Arc::new(raft_config), network, storage, state_machine)
+    let raft = Raft::new(id.0, Arc::new(raft_config), network, storage.clone(), state_machine)
         .await
         .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
     let raft_node = RaftNode::new(
         raft,
         progress.clone(),
         databases.clone(),
-        dialer,
-        environment.runner,
-        log_check,
+        links,
+        environment,
+        (storage, log_check),
     );
     // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
     // member would briefly appear to be uninitialized.
@@ -453,7 +462,7 @@ async fn start_background_tasks(inner: &Arc<Inner>) {
     tokio::spawn(inner.raft_node.clone().stop_if_identity_in_use());
     let raft_node = inner.raft_node.clone();
     tokio::spawn(restart_on_panic("heartbeats", move || {
-        runtime::run_timer(raft_node.clone())
+        election::run_timer(raft_node.clone())
     }));
     let node = Arc::downgrade(inner);
     tokio::spawn(restart_on_panic("maintenance", move || maintenance::run(node.clone())));

@@ -61,8 +61,8 @@ pub struct NodeStatus {
     /// The index of the entry that is blocked because applying it crashed the process.
     pub blocked_entry: Option<u64>,
     /// On the leader, each follower's name and match index, i.e. the last log index known to be replicated to that
-    /// follower.
-    pub matched: Vec<(String, u64)>,
+    /// follower. The index is `None` until the follower has acknowledged an entry to this leader.
+    pub matched: Vec<(String, Option<u64>)>,
     /// The cluster ID, or 0 if this node is not in a cluster.
     pub cluster_id: u64,
     /// Number of snapshots taken since startup.
@@ -82,4 +82,68 @@ pub struct NodeStatus {
     pub extensions: ExtensionStatus,
     /// Whether the cluster enforces foreign keys as of this node's applied index.
     pub enforces_foreign_keys: bool,
+    /// The stalls that this node currently observes, sorted by node name.
+    pub stalls: Vec<Stall>,
+    /// The name of each member that has responded to this node, and the smoothed round-trip time to it.
+    pub round_trips: Vec<(String, Duration)>,
+}
+
+/// Work that makes no progress because of a problem with one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stall {
+    /// The name of the affected node, which may be the reporting node itself.
+    pub node: String,
+    /// The probable cause.
+    pub cause: StallCause,
+    /// The time since the stall was first reported.
+    pub duration: Duration,
+}
+
+/// The probable cause of a [`Stall`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StallCause {
+    /// The node does not respond.
+    Unreachable,
+    /// The node responds to the leader, but receives no log entries.
+    Replication,
+    /// The node's fsyncs take seconds, or do not return.
+    SlowFsync,
+    /// The node's free disk space is below the watermark.
+    DiskFull,
+}
+
+impl StallCause {
+    /// Returns the identifier that is used in metrics and JSON, e.g. `slow_fsync`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unreachable => "unreachable",
+            Self::Replication => "replication",
+            Self::SlowFsync => "slow_fsync",
+            Self::DiskFull => "disk_full",
+        }
+    }
+
+    /// Describes the problem for an operator.
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Unreachable => "node cannot be reached",
+            Self::Replication => "replication makes no progress",
+            Self::SlowFsync => "fsync is slow",
+            Self::DiskFull => "disk nearly full",
+        }
+    }
+
+    /// Returns what an operator can do about the problem.
+    pub fn hint(self) -> &'static str {
+        match self {
+            Self::Unreachable => {
+                "start the node or repair the network; if the network is only slow, raise -raft-heartbeat-timeout"
+            }
+            Self::Replication => {
+                "the node responds but receives no log entries; check its log, and the MTU and packet loss of the network"
+            }
+            Self::SlowFsync => "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
+            Self::DiskFull => "free some disk space; while the node is the leader, writes cannot grow the database",
+        }
+    }
 }

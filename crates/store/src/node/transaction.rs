@@ -43,7 +43,6 @@ use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
-use crate::raft::membership;
 use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
@@ -239,7 +238,7 @@ impl Node {
         let (term, index) = self.inner.raft_node.with_metrics(|metrics| {
             let last = metrics.last_applied.as_ref()?;
             let term = last.leader_id.term;
-            (membership::is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
+            (self.inner.raft_node.is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
         })?;
         // During a quarantine and a resync, the database lags behind what Raft considers applied.
         (self.applied() >= index).then_some(term)

@@ -203,6 +203,11 @@ impl WriteQueue {
         self.submitted_count.load(Ordering::Relaxed)
     }
 
+    /// Returns whether no request is waiting, running or being replicated.
+    pub(super) fn is_empty(&self) -> bool {
+        self.state.lock().requests.is_empty()
+    }
+
     /// Records each voter's memory limit for one write. Writes are then limited to the largest amount that a majority
     /// of the voters allow, so that a quorum can apply every write that this node proposes.
     pub(super) fn set_voter_memory_limits(&self, mut voter_limits: Vec<i64>) {
@@ -253,7 +258,7 @@ impl Node {
         let write_bytes_max = if peer.id == self.peer().id {
             usize::try_from(self.inner.config.limits.entry_memory_max).unwrap_or(usize::MAX)
         } else {
-            control::fetch_write_memory_limit(&mut self.inner.raft_node.connect_to(peer)).await?
+            control::fetch_write_memory_limit(&self.inner.raft_node.links.link_to(peer)).await?
         };
         Ok(write_bytes_max / COMMAND_COPIES)
     }
@@ -395,7 +400,7 @@ impl Node {
         timeout: Duration,
     ) -> Completion {
         let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
-        if let Err(error) = self.inner.check_writable() {
+        if let Err(error) = self.inner.check_not_paused() {
             // A restore can itself fill the disk, so report the restore if there is one.
             return (Err(self.check_not_restoring().err().unwrap_or(error)), command);
         }
@@ -533,11 +538,12 @@ impl Node {
 }
 
 impl Inner {
-    /// Fails a request that is past its deadline, unless its statements are running.
+    /// Fails a request that is past its deadline, unless its statements are running or it is being sent over a slow link.
     fn expire_unless_running(&self, ticket: Ticket) {
         let progress = &self.raft_node.progress;
         let applying = progress.apply_status.applying.lock().map(|(index, _)| index);
         let applying = applying.filter(|_| progress.apply_wait.reason().is_none());
+        let is_being_sent = self.raft_node.is_delivering_to_voter();
         let mut state = self.write_queue.state.lock();
         let expired = state
             .requests
@@ -548,7 +554,7 @@ impl Inner {
             Some(Phase::Waiting) => Error::EnqueueTimeout,
             // The entry is being applied, which also counts as running. VACUUM, for example, runs only after it is
             // committed.
-            Some(Phase::Executed { index }) if applying == Some(index) => return,
+            Some(Phase::Executed { index }) if applying == Some(index) || is_being_sent => return,
             Some(Phase::Executed { .. }) => Error::ApplyTimeout,
         };
         state.complete(ticket, Err(error));

@@ -1,25 +1,24 @@
-//! Sends short requests to peers on control streams, and serves the streams that peers open.
+//! Serves the streams that peers open, and implements the control requests that are not part of Raft.
 //!
 //! ```text
-//!  ControlClient::call ───► ControlRequest ────► serve ──► RaftNode, openraft
-//!                      ◄─── ControlResponse ◄────┘
+//!  PeerLink::call ───► ControlRequest ────► serve ──► RaftNode, openraft
+//!                 ◄─── ControlResponse ◄────┘
 //! ```
 //!
 //! [`serve`] also handles the append streams that `network` opens, and passes bulk streams to [`snapshot`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, stream};
 use net::{Channel, Duplex};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest,
-};
-use parking_lot::Mutex;
+use openraft::raft::TransferLeaderRequest;
 use protocol::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use tokio::time::Instant;
 use tracing::debug;
@@ -27,152 +26,22 @@ use tracing::debug;
 use crate::apply::state_hash::{HashKind, StateHash};
 use crate::health::HealthReport;
 use crate::member::{NodeId, Peer};
+use crate::raft::codec::VoteMessage;
+use crate::raft::dialer::{PeerDialer, stream_closed_error};
+use crate::raft::link::PeerLink;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
-    ResetFeed, StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader,
-    TransferResponse, VoteResponseMessage,
+    ResetFeed, StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader, TransferRequest,
+    TransferResponse,
 };
-use crate::raft::network::{AbortOnDrop, PeerDialer, stream_closed_error};
-use crate::raft::proposal::{Proposal, TypeConfig};
+use crate::raft::proposal::{AppendRequest, Proposal};
 use crate::raft::{RaftNode, snapshot};
 
-/// Number of consecutive timeouts that cause a reconnect.
-const CONSECUTIVE_TIMEOUTS_MAX: u32 = 8;
-
-/// Timeout for fetching a peer's health report, which includes its state hashes.
-const HEALTH_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Timeout for the leader to commit an entry that resets the change feed.
-const RESET_FEED_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of requests from one control stream that are handled concurrently.
+const CONCURRENT_REQUESTS_MAX: usize = 64;
 
 /// Interval for polling a peer until it has applied an entry.
 const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Timeout for probing whether a process is running at an address.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A request-response client for one peer. It connects on demand.
-///
-/// The stream stays open after a timeout, because reconnecting would slow down a slow peer even more. The late response
-/// is identified by its sequence number and discarded. The client reconnects only after [`CONSECUTIVE_TIMEOUTS_MAX`]
-/// consecutive timeouts.
-///
-/// A timeout does not cancel a connection attempt either, so calls eventually succeed even if their timeout is shorter
-/// than the time needed to connect.
-pub(crate) struct ControlClient {
-    dialer: PeerDialer,
-    peer: Peer,
-    connection: ConnectionState,
-    sequence: u64,
-    consecutive_timeouts: u32,
-}
-
-/// The state of the connection to the peer.
-enum ConnectionState {
-    Down,
-    Dialing(AbortOnDrop<io::Result<Duplex>>),
-    Up(Duplex),
-}
-
-impl ControlClient {
-    pub(crate) fn new(dialer: PeerDialer, peer: Peer) -> Self {
-        Self {
-            dialer,
-            peer,
-            connection: ConnectionState::Down,
-            sequence: 0,
-            consecutive_timeouts: 0,
-        }
-    }
-
-    /// Sends a request and waits up to `timeout` for the response.
-    ///
-    /// # Errors
-    ///
-    /// Returns `TimedOut`, a connection error, or `Other` with the peer's message if the request failed there.
-    pub(crate) async fn call(
-        &mut self,
-        request: ControlRequestKind,
-        timeout: Duration,
-    ) -> io::Result<ControlResponseKind> {
-        // Count the call as a timeout in advance, and reset the count on success. This also covers calls whose future
-        // is dropped by the caller.
-        if matches!(self.connection, ConnectionState::Up(_)) {
-            self.consecutive_timeouts += 1;
-            if self.consecutive_timeouts > CONSECUTIVE_TIMEOUTS_MAX {
-                self.connection = ConnectionState::Down;
-                self.consecutive_timeouts = 0;
-            }
-        }
-        let response = tokio::time::timeout(timeout, self.send_with_reconnect(request))
-            .await
-            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("no response within {timeout:?}")))??;
-        self.consecutive_timeouts = 0;
-        match response {
-            ControlResponseKind::Failed(reason) => Err(io::Error::other(reason)),
-            response => Ok(response),
-        }
-    }
-
-    /// Sends a request, and retries once on a new stream if the existing stream turns out to be broken.
-    async fn send_with_reconnect(&mut self, kind: ControlRequestKind) -> io::Result<ControlResponseKind> {
-        let reused = matches!(self.connection, ConnectionState::Up(_));
-        match self.send_once(kind.clone()).await {
-            Err(_) if reused => self.send_once(kind).await,
-            result => result,
-        }
-    }
-
-    async fn send_once(&mut self, kind: ControlRequestKind) -> io::Result<ControlResponseKind> {
-        self.sequence += 1;
-        let request = ControlRequest {
-            sequence: self.sequence,
-            kind: Some(kind),
-        };
-        let result = send_and_await_response(self.ensure_connected().await?, request).await;
-        if result.is_err() {
-            self.connection = ConnectionState::Down;
-        }
-        result
-    }
-
-    /// Returns the stream, connecting if necessary. If this future is dropped, the connection attempt continues for the
-    /// next call.
-    async fn ensure_connected(&mut self) -> io::Result<&mut Duplex> {
-        if matches!(self.connection, ConnectionState::Down) {
-            let (dialer, peer) = (self.dialer.clone(), self.peer.clone());
-            let dialing = tokio::spawn(async move { dialer.dial(&peer, Channel::Control).await });
-            self.connection = ConnectionState::Dialing(AbortOnDrop(dialing));
-        }
-        if let ConnectionState::Dialing(task) = &mut self.connection {
-            let dialed = (&mut task.0).await.map_err(io::Error::other).flatten();
-            self.connection = ConnectionState::Down;
-            self.connection = ConnectionState::Up(dialed?);
-        }
-        match &mut self.connection {
-            ConnectionState::Up(duplex) => Ok(duplex),
-            ConnectionState::Down | ConnectionState::Dialing(_) => Err(stream_closed_error()),
-        }
-    }
-}
-
-async fn send_and_await_response(duplex: &mut Duplex, request: ControlRequest) -> io::Result<ControlResponseKind> {
-    let sequence = request.sequence;
-    duplex
-        .tx
-        .send(messages::encode_frame(&request))
-        .await
-        .map_err(|_| stream_closed_error())?;
-    loop {
-        let response: ControlResponse =
-            messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed_error)?)?;
-        if response.sequence == sequence {
-            return response.kind.ok_or_else(|| {
-                messages::invalid_data("unknown response type; the peer may be running a newer version")
-            });
-        }
-    }
-}
 
 /// Serves one incoming stream until it is closed.
 ///
@@ -208,9 +77,9 @@ async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: D
     match channel {
         Channel::Control => {
             raft_node.on_peer_connected(header.from).await;
-            serve_control(&raft_node, duplex).await
+            serve_control(&raft_node, header.from, duplex).await
         }
-        Channel::Append => serve_appends(&raft_node, duplex).await,
+        Channel::Append => serve_appends(&raft_node, header.from, duplex).await,
         Channel::Bulk => snapshot::serve(&raft_node, duplex).await,
         Channel::Service | Channel::Admission => Err(messages::invalid_data(
             "peer opened a Raft stream on a channel that is not used for Raft",
@@ -218,70 +87,68 @@ async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: D
     }
 }
 
-async fn serve_control(raft_node: &RaftNode, mut duplex: Duplex) -> io::Result<()> {
-    while let Some(frame) = duplex.rx.recv().await {
-        let request: ControlRequest = messages::decode_frame(frame)?;
-        let kind = match request.kind {
-            Some(kind) => handle_request(raft_node, kind)
-                .await
-                .unwrap_or_else(|error| ControlResponseKind::Failed(error.to_string())),
-            None => ControlResponseKind::Failed(
-                "unknown request type; this node may be running an older version".to_owned(),
-            ),
-        };
-        let response = ControlResponse {
-            sequence: request.sequence,
-            kind: Some(kind),
-        };
-        duplex
-            .tx
-            .send(messages::encode_frame(&response))
-            .await
-            .map_err(|_| stream_closed_error())?;
+/// Handles the requests of the node `sender` concurrently, so that a keepalive never waits behind a slow request.
+async fn serve_control(raft_node: &RaftNode, sender: u64, mut duplex: Duplex) -> io::Result<()> {
+    let mut running = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(response) = running.next() => duplex.tx.send(response).await.map_err(|_| stream_closed_error())?,
+            frame = duplex.rx.recv(), if running.len() < CONCURRENT_REQUESTS_MAX => {
+                let Some(frame) = frame else { return Ok(()) };
+                running.push(respond(raft_node, sender, messages::decode_frame(frame)?));
+            }
+            () = duplex.tx.closed() => return Ok(()),
+        }
     }
-    Ok(())
 }
 
-async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io::Result<ControlResponseKind> {
-    let raft = raft_node.raft();
+async fn respond(raft_node: &RaftNode, sender: u64, request: ControlRequest) -> Bytes {
+    let kind = match request.kind {
+        Some(kind) => handle_request(raft_node, sender, kind)
+            .await
+            .unwrap_or_else(|error| ControlResponseKind::Failed(error.to_string())),
+        None => {
+            ControlResponseKind::Failed("unknown request type; this node may be running an older version".to_owned())
+        }
+    };
+    messages::encode_frame(&ControlResponse {
+        sequence: request.sequence,
+        kind: Some(kind),
+    })
+}
+
+async fn handle_request(
+    raft_node: &RaftNode,
+    sender: u64,
+    message: ControlRequestKind,
+) -> io::Result<ControlResponseKind> {
     Ok(match message {
         ControlRequestKind::Vote(message) => {
             raft_node.check_term(message.vote.as_ref())?;
-            let response = raft
-                .vote(VoteRequest::try_from(message)?)
-                .await
-                .map_err(io::Error::other)?;
-            ControlResponseKind::Vote(VoteResponseMessage::from(&response))
+            ControlResponseKind::Vote(raft_node.handle_vote(message).await?)
         }
         ControlRequestKind::PreVote(message) => {
             raft_node.check_term(message.vote.as_ref())?;
-            let response = raft
-                .pre_vote(VoteRequest::try_from(message)?)
-                .await
-                .map_err(io::Error::other)?;
-            ControlResponseKind::Vote(VoteResponseMessage::from(&response))
+            ControlResponseKind::Vote(raft_node.handle_pre_vote(&message)?)
         }
         ControlRequestKind::Heartbeat(message) => {
-            raft_node.check_term(message.vote.as_ref())?;
-            let acknowledged = message.acknowledged;
-            let request = AppendEntriesRequest::<TypeConfig>::try_from(message)?;
-            raft_node.check_log_consistency(&request, acknowledged).await?;
-            let (at, committed) = (Instant::now(), leader_commit(&request));
-            let response = raft.append_entries(request).await.map_err(io::Error::other)?;
-            if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-                raft_node.record_leader_contact(at, committed);
+            let request = accept_append(raft_node, message).await?;
+            let response = raft_node.raft().append_entries(request).await;
+            ControlResponseKind::Append(AppendResponse::from(&response.map_err(io::Error::other)?))
+        }
+        ControlRequestKind::Keepalive(keepalive) => {
+            raft_node.check_term(Some(&VoteMessage {
+                term: keepalive.term,
+                ..VoteMessage::default()
+            }))?;
+            if keepalive.term > 0 {
+                raft_node.record_leader_contact(sender, keepalive.term, keepalive.committed);
             }
-            ControlResponseKind::Append(AppendResponse::from(&response))
+            ControlResponseKind::Keepalive(raft_node.highest_term())
         }
         ControlRequestKind::Transfer(message) => {
-            raft_node.check_term(message.from.as_ref())?;
-            if raft_node.progress.health.quarantine.is_active() {
-                let rejection = "this node is in quarantine and cannot become the leader".to_owned();
-                return Ok(ControlResponseKind::Transfer(TransferResponse { rejection }));
-            }
-            let request = TransferLeaderRequest::try_from(message)?;
-            let response = raft.handle_transfer_leader(request).await.map_err(io::Error::other)?;
-            let rejection = response.err().map(|error| error.to_string()).unwrap_or_default();
+            let rejection = handle_transfer(raft_node, message).await?.unwrap_or_default();
             ControlResponseKind::Transfer(TransferResponse { rejection })
         }
         ControlRequestKind::ReadIndex(_) => {
@@ -311,17 +178,47 @@ async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io
     })
 }
 
+/// Validates and decodes an append request or a heartbeat, and records the contact with its leader.
+async fn accept_append(raft_node: &RaftNode, message: AppendMessage) -> io::Result<AppendRequest> {
+    raft_node.check_term(message.vote.as_ref())?;
+    let acknowledged = message.acknowledged;
+    let request = AppendRequest::try_from(message)?;
+    raft_node.check_log_consistency(&request, acknowledged).await?;
+    let (leader, committed) = (request.vote.leader_id, request.leader_commit.map_or(0, |id| id.index));
+    raft_node.record_leader_contact(leader.voted_for, leader.term, committed);
+    Ok(request)
+}
+
+/// Handles the announcement of a leadership transfer. If this node is the successor, waits until it has the leader's
+/// whole log, and starts an election. Returns the reason if the transfer is rejected.
+async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::Result<Option<String>> {
+    raft_node.check_term(message.from.as_ref())?;
+    if raft_node.progress.health.quarantine.is_active() {
+        return Ok(Some(
+            "this node is in quarantine and cannot become the leader".to_owned(),
+        ));
+    }
+    if let Some(from) = message.from.filter(|_| message.is_manual) {
+        raft_node.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
+    }
+    let request = TransferLeaderRequest::try_from(message)?;
+    let response = raft_node.raft().handle_transfer_leader(request).await;
+    Ok(response.map_err(io::Error::other)?.err().map(|error| error.to_string()))
+}
+
 /// Requests that `leader` reset the change feed of the whole cluster, and waits until the reset is committed.
 ///
 /// Before it entered quarantine, this node may have sent incorrect rows to change feed consumers, which may have failed
 /// over to other nodes since. No node can identify those consumers, so all consumers must rebuild their copies.
 pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
-    if leader.id == raft_node.id() {
-        return tokio::time::timeout(RESET_FEED_TIMEOUT, propose_feed_reset(raft_node)).await?;
-    }
-    let mut control = ControlClient::new(raft_node.dialer.clone(), leader.clone());
-    let request = ControlRequestKind::ResetFeed(ResetFeed {});
-    control.call(request, RESET_FEED_TIMEOUT).await.map(drop)
+    let reset = async {
+        if leader.id == raft_node.id() {
+            return propose_feed_reset(raft_node).await;
+        }
+        let request = ControlRequestKind::ResetFeed(ResetFeed {});
+        raft_node.links.link_to(leader).call(request).await.map(drop)
+    };
+    tokio::time::timeout(raft_node.timeouts.stall, reset).await?
 }
 
 /// Commits an entry that resets the change feed. Does nothing if change capture is disabled.
@@ -335,7 +232,7 @@ pub(super) async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
         // Read the setting linearizably, because a committed entry that this node has not applied may enable capture.
         // The requesting node cannot supply the index to wait for, because it may have lost its database.
         let index = raft_node.confirm_read_index().await.map_err(io::Error::other)?;
-        let applied = raft_node.wait_applied(index, RESET_FEED_TIMEOUT).await;
+        let applied = raft_node.wait_applied(index, raft_node.timeouts.stall).await;
         applied.map_err(io::Error::other)?;
         if !captures_changes.load(Ordering::Relaxed) {
             return Ok(());
@@ -353,88 +250,60 @@ pub(super) async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
         .map_err(io::Error::other)
 }
 
-/// Returns the leader's commit index from an append request.
-fn leader_commit(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
-    request.leader_commit.as_ref().map_or(0, |id| id.index)
-}
-
-/// Passes pipelined append requests to openraft, and sends the responses in order.
-async fn serve_appends(raft_node: &Arc<RaftNode>, duplex: Duplex) -> io::Result<()> {
-    let Duplex { tx, rx, .. } = duplex;
-    // The arrival time and the leader's commit index for each request that has no response yet. The queue is bounded,
-    // because openraft reads at most 64 requests ahead.
-    let contacts = Arc::new(Mutex::new(VecDeque::new()));
-    let (pending, serving) = (contacts.clone(), raft_node.clone());
-    let requests = stream::unfold(rx, move |mut rx| {
-        let (contacts, raft_node) = (pending.clone(), serving.clone());
-        async move {
-            let message: AppendMessage = messages::decode_frame(rx.recv().await?).ok()?;
-            let acknowledged = message.acknowledged;
-            let request = raft_node
-                .check_term(message.vote.as_ref())
-                .and_then(|()| AppendEntriesRequest::<TypeConfig>::try_from(message))
-                .inspect_err(|error| debug!(%error, "rejected append request"))
-                .ok()?;
-            raft_node.check_log_consistency(&request, acknowledged).await.ok()?;
-            contacts.lock().push_back((Instant::now(), leader_commit(&request)));
-            Some((request, rx))
-        }
+/// Passes the pipelined append requests of the node `sender` to openraft, and sends the responses in order.
+async fn serve_appends(raft_node: &Arc<RaftNode>, sender: u64, duplex: Duplex) -> io::Result<()> {
+    let Duplex { tx, rx, delivery } = duplex;
+    let requests = stream::unfold((rx, raft_node.clone()), |(mut rx, raft_node)| async move {
+        let message = messages::decode_frame(rx.recv().await?).ok()?;
+        let request = accept_append(&raft_node, message).await;
+        let request = request.inspect_err(|error| debug!(%error, "rejected append request"));
+        Some((request.ok()?, (rx, raft_node)))
     });
-    let mut responses = Box::pin(raft_node.raft().stream_append(requests));
-    while let Some(result) = responses.next().await {
-        let result = result.map_err(io::Error::other)?;
-        let contact = contacts.lock().pop_front();
-        if let Some((at, committed)) = contact
-            && !matches!(result, Err(StreamAppendError::HigherVote(_)))
-        {
-            raft_node.record_leader_contact(at, committed);
+    let respond = async {
+        let mut responses = Box::pin(raft_node.raft().stream_append(requests));
+        while let Some(result) = responses.next().await {
+            let response = messages::to_stream_response(&result.map_err(io::Error::other)?);
+            let sent = tx.send(messages::encode_frame(&response)).await;
+            sent.map_err(|_| stream_closed_error())?;
         }
-        tx.send(messages::encode_frame(&messages::to_stream_response(&result)))
-            .await
-            .map_err(|_| stream_closed_error())?;
-    }
-    Ok(())
-}
-
-/// Persistent connections for polling the peers' health reports.
-#[derive(Default)]
-pub(crate) struct HealthPoller(BTreeMap<NodeId, ControlClient>);
-
-impl HealthPoller {
-    /// Fetches the health reports of `peers` concurrently. Peers that do not respond are omitted.
-    pub(crate) async fn poll(&mut self, raft_node: &RaftNode, peers: Vec<Peer>) -> BTreeMap<NodeId, HealthReport> {
-        self.0.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
-        for peer in peers {
-            self.0
-                .entry(peer.id)
-                .or_insert_with(|| ControlClient::new(raft_node.dialer.clone(), peer));
+        Ok(())
+    };
+    let observe_slow_requests = async {
+        loop {
+            delivery.wait_for_progress().await;
+            raft_node.record_partial_request(sender);
         }
-        let clocks = &raft_node.progress.apply_status.clocks;
-        let requests = self.0.iter_mut().map(|(id, control)| async move {
-            let sent_us = clocks.now_us();
-            let response = fetch_health_report(control).await;
-            // An error means that the peer is down, partitioned, or running a version that does not support this
-            // request.
-            let response = response
-                .inspect_err(|error| debug!(peer = %id, %error, "could not fetch health report from peer"))
-                .ok()?;
-            let clock_offset_us = clocks.estimate_peer_offset_us(sent_us, response.clock_us);
-            let report = HealthReport {
-                clock_offset_us,
-                ..HealthReport::from(response)
-            };
-            Some((*id, report))
-        });
-        join_all(requests).await.into_iter().flatten().collect()
+    };
+    tokio::select! {
+        biased;
+        result = respond => result,
+        result = observe_slow_requests => result,
     }
 }
 
-async fn fetch_health_report(control: &mut ControlClient) -> io::Result<StateHashesResponse> {
-    match control
-        .call(
-            ControlRequestKind::StateHashes(StateHashesRequest {}),
-            HEALTH_REPORT_TIMEOUT,
-        )
+/// Fetches the health reports of `peers` concurrently. Peers that do not respond are omitted.
+pub(crate) async fn fetch_health_reports(raft_node: &RaftNode, peers: &[Peer]) -> BTreeMap<NodeId, HealthReport> {
+    let clocks = &raft_node.progress.apply_status.clocks;
+    let requests = peers.iter().map(|peer| async move {
+        let sent_us = clocks.now_us();
+        let response = fetch_health_report(&raft_node.links.link_to(peer)).await;
+        // An error means that the peer is down, partitioned, or running a version that does not support this request.
+        let response = response
+            .inspect_err(|error| debug!(peer = %peer.id, %error, "could not fetch health report from peer"))
+            .ok()?;
+        let clock_offset_us = clocks.estimate_peer_offset_us(sent_us, response.clock_us);
+        let report = HealthReport {
+            clock_offset_us,
+            ..HealthReport::from(response)
+        };
+        Some((peer.id, report))
+    });
+    join_all(requests).await.into_iter().flatten().collect()
+}
+
+async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
+    match link
+        .call(ControlRequestKind::StateHashes(StateHashesRequest {}))
         .await?
     {
         ControlResponseKind::StateHashes(response) => Ok(response),
@@ -443,8 +312,8 @@ async fn fetch_health_report(control: &mut ControlClient) -> io::Result<StateHas
 }
 
 /// Returns the peer's current memory limit for one write, in bytes.
-pub(crate) async fn fetch_write_memory_limit(control: &mut ControlClient) -> io::Result<usize> {
-    let limit = fetch_health_report(control).await?.entry_memory_max;
+pub(crate) async fn fetch_write_memory_limit(link: &PeerLink) -> io::Result<usize> {
+    let limit = fetch_health_report(link).await?.entry_memory_max;
     Ok(limit
         .and_then(|bytes| usize::try_from(bytes).ok())
         .unwrap_or(usize::MAX))
@@ -452,22 +321,26 @@ pub(crate) async fn fetch_write_memory_limit(control: &mut ControlClient) -> io:
 
 /// Returns whether a process other than this one responds at the address of `peer` with the identity of `peer`.
 pub(crate) async fn is_running_elsewhere(dialer: &PeerDialer, peer: Peer) -> bool {
-    let request = ControlRequestKind::StateHashes(StateHashesRequest {});
-    ControlClient::new(dialer.clone(), peer)
-        .call(request, PROBE_TIMEOUT)
-        .await
-        .is_ok()
+    let link = PeerLink::new(dialer.clone(), peer);
+    loop {
+        match fetch_health_report(&link).await {
+            // The connection attempt continues, e.g. after a slow DNS lookup.
+            Err(error) if error.kind() == io::ErrorKind::NotConnected => {}
+            result => return result.is_ok(),
+        }
+    }
 }
 
-/// Waits up to [`HEALTH_REPORT_TIMEOUT`] for `peer` to apply the entry at `index`. Returns false if the peer does not
-/// catch up in time, is in quarantine, or does not respond.
-pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: Peer, index: u64) -> bool {
-    let mut control = ControlClient::new(raft_node.dialer.clone(), peer);
-    let started = Instant::now();
-    while started.elapsed() < HEALTH_REPORT_TIMEOUT {
-        match fetch_health_report(&mut control).await {
+/// Waits for `peer` to apply the entry at `index`. Returns false if the peer makes no progress, is in quarantine, or
+/// does not respond.
+pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: &Peer, index: u64) -> bool {
+    let link = raft_node.links.link_to(peer);
+    let (mut applied, mut progress_at) = (0, Instant::now());
+    while progress_at.elapsed() < raft_node.timeouts.durable_step(link.status.latency()) {
+        match fetch_health_report(&link).await {
             Ok(response) if !response.quarantine.is_empty() => return false,
             Ok(response) if response.applied >= index => return true,
+            Ok(response) if response.applied > applied => (applied, progress_at) = (response.applied, Instant::now()),
             Ok(_) => {}
             Err(_) => return false,
         }
@@ -509,6 +382,7 @@ impl From<StateHashesResponse> for HealthReport {
             apply_time_max_ms: response.apply_time_max_ms,
             opened_at_index: response.opened_at_index,
             request_crashes: response.request_crashes,
+            fitness: response.fitness.unwrap_or_default(),
         }
     }
 }
@@ -546,5 +420,6 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         apply_time_max_ms: report.apply_time_max_ms,
         opened_at_index: report.opened_at_index,
         request_crashes: report.request_crashes,
+        fitness: Some(report.fitness),
     }
 }

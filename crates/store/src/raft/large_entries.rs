@@ -17,12 +17,11 @@
 
 use std::io;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use tracing::warn;
 
-use crate::raft::control::{self, ControlClient};
-use crate::raft::messages::{self, AppendMessage, AppendResponseKind, ControlRequestKind, ControlResponseKind};
+use crate::raft::control;
+use crate::raft::messages::AppendResponseKind;
 use crate::raft::network::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, EntryPayload, LogId, SnapshotMeta};
 use crate::raft::snapshot::{Snapshot, SnapshotData};
@@ -33,13 +32,6 @@ pub const SMALL_COMMAND_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// A follower receives an entry only if its memory limit for a write is this many times the size of the entry. This is
 /// half of what the leader requires of a quorum when it accepts the entry.
 const ENTRY_COPIES: usize = 4;
-
-/// Time to wait for the other voters to commit a withheld entry. After that, the request starts over, because the
-/// follower may have been restarted with more memory.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Timeout for asking the follower whether it has an entry.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Decides which entries one follower receives.
 pub(super) struct LargeEntryFilter {
@@ -52,7 +44,7 @@ impl LargeEntryFilter {
     /// # Errors
     ///
     /// Fails if the request has a large entry, and the follower can receive neither the entry nor the database yet.
-    pub(super) async fn filter(&mut self, request: AppendRequest) -> io::Result<AppendRequest> {
+    pub(super) async fn filter(&self, request: AppendRequest) -> io::Result<AppendRequest> {
         let sizes = request.entries.iter().filter_map(|entry| match &entry.payload {
             EntryPayload::Normal(proposal) => Some(proposal.size()),
             _ => None,
@@ -64,8 +56,8 @@ impl LargeEntryFilter {
         }
     }
 
-    async fn filter_large(&mut self, mut request: AppendRequest, bytes: usize) -> io::Result<AppendRequest> {
-        let write_bytes_max = control::fetch_write_memory_limit(&mut self.client.control).await?;
+    async fn filter_large(&self, mut request: AppendRequest, bytes: usize) -> io::Result<AppendRequest> {
+        let write_bytes_max = control::fetch_write_memory_limit(&self.client.link).await?;
         let last = request.entries.last().map(|entry| entry.log_id);
         let Some(last) = last.filter(|_| bytes * ENTRY_COPIES > write_bytes_max) else {
             return Ok(request);
@@ -73,10 +65,10 @@ impl LargeEntryFilter {
         request.entries = Vec::new();
         request.prev_log_id = Some(last);
         // The database that replaced an earlier entry may already contain this one.
-        if !has_previous_entry(&mut self.client.control, &request).await? {
+        if self.client.send_without_entries(&request).await?.kind() != AppendResponseKind::Success {
             // A node's memory limit for a write is half of its memory.
             warn!(
-                peer = %self.client.peer.name,
+                peer = %self.client.link.peer.name,
                 index = last.index,
                 memory_mb = write_bytes_max >> 19,
                 needed_memory_mb = (2 * ENTRY_COPIES * bytes).div_ceil(1 << 20),
@@ -94,7 +86,14 @@ impl LargeEntryFilter {
     async fn send_database(&self, request: &AppendRequest, last: LogId) -> io::Result<()> {
         let mut applied = self.client.progress.applied.subscribe();
         let is_applied = async { applied.wait_for(|applied| *applied >= last.index).await.is_ok() };
-        if tokio::time::timeout(COMMIT_TIMEOUT, is_applied).await != Ok(true) {
+        // After a timeout, the request starts over, because the follower may have been restarted with more memory.
+        let timeout = self
+            .client
+            .link
+            .status
+            .timeouts
+            .durable_step(self.client.link.status.latency());
+        if tokio::time::timeout(timeout, is_applied).await != Ok(true) {
             return Err(io::Error::other(format!(
                 "entry {} is too large for the follower, and is not committed yet",
                 last.index
@@ -109,14 +108,5 @@ impl LargeEntryFilter {
         };
         // If the follower has seen a higher term, it also rejects the append request that follows.
         self.client.send_snapshot(request.vote, snapshot).await.map(drop)
-    }
-}
-
-/// Returns whether the follower has the entry that precedes `request`, which must have no entries.
-async fn has_previous_entry(control: &mut ControlClient, request: &AppendRequest) -> io::Result<bool> {
-    let probe = ControlRequestKind::Heartbeat(AppendMessage::from(request));
-    match control.call(probe, PROBE_TIMEOUT).await? {
-        ControlResponseKind::Append(response) => Ok(response.kind() == AppendResponseKind::Success),
-        _ => Err(messages::invalid_data("unexpected response to append request")),
     }
 }

@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use protocol::Position;
@@ -40,6 +40,11 @@ impl<L: LogView> LogConsistencyCheck<L> {
         let last = state.last.map_or(0, |at| at.index);
         let startup_extent = StartupLogExtent::new(log_storage::voted_term(&state)?, last);
         Ok(Self { log, startup_extent })
+    }
+
+    /// Records that this process has granted its vote in `term`.
+    pub(crate) fn record_vote(&self, term: u64) {
+        self.startup_extent.record_vote(term);
     }
 
     /// Returns the index of the last entry that is durable on this node.
@@ -172,6 +177,8 @@ pub(crate) struct StartupLogExtent {
     /// Set after the first request from a leader has been checked. Later requests are not checked, because they can
     /// report acknowledgments that this process sent after startup.
     is_checked: AtomicBool,
+    /// The first term after the stored one in which this process granted its vote.
+    first_vote_term: AtomicU64,
 }
 
 impl StartupLogExtent {
@@ -181,6 +188,15 @@ impl StartupLogExtent {
             term,
             last,
             is_checked: AtomicBool::new(false),
+            first_vote_term: AtomicU64::new(u64::MAX),
+        }
+    }
+
+    /// Records that this process has granted its vote in `term`. A vote reports the end of the log, which the winner
+    /// treats as an acknowledgment. From that term on, every acknowledgment therefore comes from this process.
+    pub(crate) fn record_vote(&self, term: u64) {
+        if term > self.term {
+            self.first_vote_term.fetch_min(term, Ordering::AcqRel);
         }
     }
 
@@ -196,7 +212,8 @@ impl StartupLogExtent {
         if term < self.term || self.is_checked.load(Ordering::Acquire) {
             return Ok(());
         }
-        if acknowledged > 0 && (term > self.term || acknowledged > self.last) {
+        let is_from_earlier_process = acknowledged > 0 && term < self.first_vote_term.load(Ordering::Acquire);
+        if is_from_earlier_process && (term > self.term || acknowledged > self.last) {
             return Err(format!(
                 "this node acknowledged entry {acknowledged} in term {term}, but started with a log that ends at \
                  entry {} in term {} or earlier: its data directory was restored from an older copy, or its disk \

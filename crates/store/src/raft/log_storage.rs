@@ -58,9 +58,19 @@ pub(crate) struct LogStorage {
     /// Set if some committed entries could not be applied at startup. See [`Self::withhold_commit_index`].
     is_commit_withheld: Arc<AtomicBool>,
     metrics: Arc<StoreMetrics>,
+    last_vote: Arc<Mutex<Option<SavedVote>>>,
     /// Fault injection: a vote that is not persisted until the next append.
     #[cfg(debug_assertions)]
     late_vote: Arc<Mutex<Option<bytes::Bytes>>>,
+}
+
+/// A vote that this process has saved, and how long that took.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SavedVote {
+    pub vote: VoteMessage,
+    pub started_at: Instant,
+    /// `None` while the fsync is running.
+    pub flushed_at: Option<Instant>,
 }
 
 impl LogStorage {
@@ -71,6 +81,7 @@ impl LogStorage {
             entry_cache: Arc::new(EntryCache::default()),
             database,
             metrics,
+            last_vote: Arc::default(),
             #[cfg(debug_assertions)]
             late_vote: Arc::default(),
         }
@@ -80,6 +91,18 @@ impl LogStorage {
     /// then starts without replaying them, and learns the commit index from the leader.
     pub(crate) fn withhold_commit_index(&self) {
         self.is_commit_withheld.store(true, Ordering::Release);
+    }
+
+    /// Returns the last vote that this process has saved or is saving. openraft's metrics show a vote only after its
+    /// fsync, because openraft does nothing else in the meantime.
+    pub(crate) fn last_vote(&self) -> Option<SavedVote> {
+        *self.last_vote.lock()
+    }
+
+    /// Returns the position of the last entry, whether or not it is durable or has been purged.
+    pub(crate) fn last_position(&self) -> Option<Position> {
+        let status = self.log.status();
+        status.last.or(status.purged)
     }
 
     /// Returns the last commit index that openraft has saved.
@@ -213,11 +236,20 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         fault!(LoseVote, return self.save_vote_late(vote));
+        let mut saved = SavedVote {
+            vote: VoteMessage::from(vote),
+            started_at: Instant::now(),
+            flushed_at: None,
+        };
+        *self.last_vote.lock() = Some(saved);
         let (done, flushed) = make_flush_callback();
         self.log
             .save_vote(codec::encode_vote(vote), done)
             .map_err(io::Error::other)?;
-        wait_for_flush(flushed).await
+        wait_for_flush(flushed).await?;
+        saved.flushed_at = Some(Instant::now());
+        *self.last_vote.lock() = Some(saved);
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {

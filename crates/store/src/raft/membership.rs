@@ -1,5 +1,4 @@
-//! Membership changes: adding, promoting and removing members, automatically removing (reaping) unreachable members,
-//! and transferring leadership.
+//! Membership changes: adding, promoting and removing members, and automatically removing (reaping) unreachable members.
 //!
 //! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and `node::maintenance`
 //! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
@@ -15,7 +14,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::type_config::alias::ChangeMembershipErrorOf;
-use openraft::{ChangeMembers, Instant as _, ServerState};
+use openraft::{ChangeMembers, ServerState};
 use protocol::fault;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -24,6 +23,7 @@ use tracing::{info, warn};
 use crate::config::ReapTimeouts;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, NodeId, Peer, RemovalPolicy};
+use crate::raft::link::PeerLinks;
 use crate::raft::proposal::{MemberRecord, Membership, TypeConfig};
 use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
 
@@ -32,13 +32,10 @@ mod tests;
 
 /// Maximum number of entries by which a learner may lag behind the leader when it is promoted. A single append request
 /// can carry this many entries.
-const PROMOTION_LAG_MAX: u64 = 512;
+pub(super) const PROMOTION_LAG_MAX: u64 = 512;
 
-/// Timeout for a membership change. After a timeout, the outcome of the change is unknown.
-const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A node counts as reachable if it has responded within this time.
-const LIVENESS_TIMEOUT: Duration = Duration::from_secs(1);
+/// Minimum time to wait for the remaining voters to respond before a voter is removed.
+const QUORUM_CHECK_TIME_MIN: Duration = Duration::from_secs(1);
 
 /// Polling interval while a membership change waits for an earlier change to commit, or for voters to respond.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -116,7 +113,7 @@ impl RaftNode {
             let committed_term = now.cluster_committed.as_ref().map(|entry| entry.leader_id.term);
             (!is_elected(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
         });
-        match tokio::time::timeout(MEMBERSHIP_CHANGE_TIMEOUT, decided).await {
+        match tokio::time::timeout(self.timeouts.stall, decided).await {
             Ok(Some(true)) => self.change_membership(exit_joint_config(), false).await,
             Ok(Some(false)) => Ok(()),
             Ok(None) | Err(_) => Err(Error::NotLeader { leader: None }),
@@ -179,21 +176,22 @@ impl RaftNode {
         if !self.with_metrics(is_voter) {
             return Ok(());
         }
-        let heartbeat = Duration::from_millis(self.raft().config().heartbeat_interval);
-        let wait_max = LIVENESS_TIMEOUT.max(heartbeat * 3);
+        let wait_max = QUORUM_CHECK_TIME_MIN.max(3 * self.timeouts.heartbeat_interval) + 2 * self.voter_latency();
         // Count only responses that arrive from now on, because a node that responded a moment ago may have stopped
         // since.
         let started = Instant::now();
+        let responded_at = |voter| self.links.find(voter)?.status.responded_at();
         loop {
-            let (remaining, unreachable) =
-                self.with_metrics(|metrics| remaining_voter_status(metrics, id, started.elapsed()));
+            let (remaining, unreachable) = self.with_metrics(|metrics| {
+                remaining_voter_status(metrics, id, |voter| responded_at(voter) > Some(started))
+            });
             if remaining == 0 || unreachable.len() < remaining.div_ceil(2) {
                 return Ok(());
             }
             if started.elapsed() >= wait_max {
                 return Err(Error::Membership(format!(
                     "cannot remove {name} without losing quorum: of the {remaining} remaining voters, {} did not \
-                     respond within {wait_max:?}; start or remove the unreachable nodes first, or force the removal",
+                     respond within {wait_max:.0?}; start or remove the unreachable nodes first, or force the removal",
                     unreachable.join(", ")
                 )));
             }
@@ -228,7 +226,7 @@ impl RaftNode {
         let is_pending = |metrics: &RaftMetrics| {
             is_stuck_in_joint_config(metrics)
                 || has_address_or_name_changed(metrics, me)
-                || find_promotable_learner(metrics).is_some()
+                || find_promotable_learner(metrics, |id| self.links.is_reachable(id)).is_some()
         };
         self.membership_lock.available_permits() > 0
             && self.with_metrics(|metrics| is_elected(metrics) && is_pending(metrics))
@@ -252,7 +250,7 @@ impl RaftNode {
             return;
         }
         // Promote one learner at a time, so that a promotion cannot cause the cluster to lose its quorum.
-        if let Some(id) = find_promotable_learner(&metrics) {
+        if let Some(id) = find_promotable_learner(&metrics, |id| self.links.is_reachable(id)) {
             // Even if the learner's log matches the leader's, wait until the learner has also applied that log. The log
             // may contain a `/boot` entry whose database file the learner never received. The learner then does not
             // have the data until it has resynced.
@@ -260,7 +258,7 @@ impl RaftNode {
             let Some(candidate) = membership.get_node(&id).map(|record| peer(id, record)) else {
                 return;
             };
-            if !control::wait_for_peer_to_apply(self, candidate, last.unwrap_or(0)).await {
+            if !control::wait_for_peer_to_apply(self, &candidate, last.unwrap_or(0)).await {
                 return;
             }
             info!(node = describe_member(&metrics, id), "promoting node to voter");
@@ -284,113 +282,28 @@ impl RaftNode {
         }
     }
 
-    /// Changes the membership after any change in progress has finished, and waits up to [`MEMBERSHIP_CHANGE_TIMEOUT`]
+    /// Changes the membership after any change in progress has finished, and waits up to the stall timeout
     /// for the commit. If `retain` is true, a removed voter stays in the cluster as a learner.
     ///
     /// Changing the voters takes two entries (joint consensus). The change runs in its own task, so the second entry is
     /// proposed even if the caller is canceled.
     async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>, retain: bool) -> Result<(), Error> {
+        let timeout = self.timeouts.stall;
         let changing = tokio::spawn(change_membership_under_lock(
             self.raft().clone(),
             self.membership_lock.clone(),
             change,
             retain,
+            timeout,
         ));
-        match tokio::time::timeout(MEMBERSHIP_CHANGE_TIMEOUT, changing).await {
+        match tokio::time::timeout(timeout, changing).await {
             Ok(Ok(changed)) => changed.map_err(|error| self.attribute_to_quarantine(error)),
             Ok(Err(error)) => Err(Error::Stopped(error.to_string())),
             Err(_) => Err(Error::Membership(format!(
-                "membership change was not confirmed by a quorum within {MEMBERSHIP_CHANGE_TIMEOUT:?} and may or may not take \
+                "membership change was not confirmed by a quorum within {timeout:?} and may or may not take \
                  effect; check the membership before you retry"
             ))),
         }
-    }
-
-    /// Transfers leadership. See [`crate::node::Node::transfer_leadership`].
-    pub(crate) async fn transfer_leadership(&self, target: Option<&str>, timeout: Duration) -> Result<(), Error> {
-        match tokio::time::timeout(timeout, self.transfer_until_successor_is_elected(target)).await {
-            Ok(done) => done,
-            Err(_) => Err(Error::Membership(format!(
-                "no node took over leadership within {timeout:?}; the transfer may still complete"
-            ))),
-        }
-    }
-
-    /// Sends a transfer request to the successor, and repeats the request whenever this node is reelected instead. The
-    /// repetition is needed because openraft sends only one request, which the successor ignores if it has not yet
-    /// fsynced the whole log.
-    async fn transfer_until_successor_is_elected(&self, target: Option<&str>) -> Result<(), Error> {
-        loop {
-            let metrics = self.leader_metrics()?;
-            let successor = self.choose_successor(&metrics, target)?;
-            info!(to = describe_member(&metrics, successor), "transferring leadership");
-            let requested = self.raft().trigger().transfer_leader(successor).await;
-            requested.map_err(|e| Error::Stopped(e.to_string()))?;
-            let decided =
-                self.wait_for_metrics(|now| now.current_leader.filter(|_| now.current_term > metrics.current_term));
-            let leader = decided
-                .await
-                .ok_or_else(|| Error::Stopped("consensus has stopped".to_owned()))?;
-            if leader == successor || (target.is_none() && leader != self.id().0) {
-                return Ok(());
-            }
-            if leader != self.id().0 {
-                return Err(Error::Membership(
-                    "a different node was elected instead of the requested target; send the request to the new leader"
-                        .to_owned(),
-                ));
-            }
-        }
-    }
-
-    /// Chooses the next leader: the voter named `target`, or by default the most up-to-date healthy voter.
-    fn choose_successor(&self, metrics: &RaftMetrics, target: Option<&str>) -> Result<u64, Error> {
-        let me = self.id().0;
-        let membership = metrics.membership_config.membership();
-        let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        if let Some(name) = target {
-            let (id, _) = membership
-                .nodes()
-                .find(|(_, record)| record.name == name)
-                .ok_or(Error::UnknownNode)?;
-            if *id == me {
-                return Err(Error::AlreadyLeader);
-            }
-            if !voters.contains(id) {
-                return Err(Error::Membership(format!(
-                    "node {name} is not a voter, so it cannot become the leader"
-                )));
-            }
-            if self.progress.health.is_in_quarantine(NodeId(*id)) {
-                return Err(Error::Membership(format!(
-                    "node {name} is in quarantine; choose another node or omit the target"
-                )));
-            }
-            if self.progress.health.has_blocked_entry(NodeId(*id)) && self.progress.apply_wait.blocked_index().is_none()
-            {
-                return Err(Error::Membership(format!(
-                    "node {name} is blocked by a log entry that it cannot apply; choose another node or omit the \
-                     target"
-                )));
-            }
-            if !is_reachable(metrics, *id) {
-                // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next
-                // election.
-                return Err(Error::Membership(format!(
-                    "node {name} has not responded within the last {LIVENESS_TIMEOUT:?}; choose another node or \
-                     omit the target"
-                )));
-            }
-            return Ok(*id);
-        }
-        voters
-            .into_iter()
-            .filter(|id| *id != me && !self.progress.health.is_in_quarantine(NodeId(*id)))
-            .max_by_key(|id| {
-                let is_applying = !self.progress.health.has_blocked_entry(NodeId(*id));
-                (is_reachable(metrics, *id), is_applying, match_index(metrics, *id))
-            })
-            .ok_or(Error::NoPeer)
     }
 
     /// Returns all voters except this node.
@@ -406,7 +319,7 @@ impl RaftNode {
     /// [`Self::ensure_active_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
     /// for every request.
     pub(crate) fn ensure_elected(&self) -> Result<(), Error> {
-        if self.with_metrics(is_elected) {
+        if self.with_metrics(|metrics| self.is_elected(metrics)) {
             return Ok(());
         }
         Err(Error::NotLeader { leader: self.leader() })
@@ -423,9 +336,9 @@ impl RaftNode {
 
     /// Returns openraft's metrics if this node is the leader and has had recent contact with a quorum, or
     /// [`Error::NotLeader`] otherwise.
-    fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
+    pub(super) fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
         let metrics = self.metrics();
-        if is_elected(&metrics) && self.has_quorum_contact(&metrics) {
+        if self.is_active_leader(&metrics) {
             return Ok(metrics);
         }
         Err(Error::NotLeader { leader: self.leader() })
@@ -454,12 +367,13 @@ async fn change_membership_under_lock(
     membership_lock: Arc<Semaphore>,
     change: ChangeMembers<u64, MemberRecord>,
     retain: bool,
+    timeout: Duration,
 ) -> Result<(), Error> {
     let _permit = membership_lock
         .acquire()
         .await
         .map_err(|e| Error::Stopped(e.to_string()))?;
-    let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
+    let deadline = Instant::now() + timeout;
     loop {
         // A node that is being removed can still be elected, so that it can commit its own removal. Requesting a
         // membership change from such a leader makes openraft panic in debug builds, so reject the change first.
@@ -550,8 +464,8 @@ pub(crate) fn cluster_id(membership: &Membership) -> u64 {
     membership.nodes().next().map_or(0, |(_, record)| record.cluster)
 }
 
-/// Returns each follower's name and match index. The result is empty unless `me` is the leader.
-pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(String, u64)> {
+/// Returns each follower's name and match index, if known. The result is empty unless `me` is the leader.
+pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(String, Option<u64>)> {
     let name = |id: u64| {
         let mut nodes = metrics.membership_config.membership().nodes();
         nodes
@@ -563,7 +477,7 @@ pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(
         .iter()
         .flatten()
         .filter(|(id, _)| **id != me.0)
-        .filter_map(|(id, at)| Some((name(*id)?, at.as_ref().map_or(0, |at| at.index))))
+        .filter_map(|(id, at)| Some((name(*id)?, at.as_ref().map(|at| at.index))))
         .collect()
 }
 
@@ -582,7 +496,7 @@ pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
     record.map_or_else(|| "a non-member node".to_owned(), |record| peer(id, record).to_string())
 }
 
-/// Returns whether this node was elected and knows of no newer leader.
+/// Returns whether openraft considers this node the leader. See also [`RaftNode::is_elected`].
 ///
 /// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
 /// checks that the node's Raft role (openraft's server state) is leader.
@@ -595,6 +509,23 @@ pub(crate) fn is_only_voter(metrics: &RaftMetrics) -> bool {
     // This runs for every request, so avoid `voter_ids`, which allocates a set.
     let configs = metrics.membership_config.membership().get_joint_config();
     configs.iter().flatten().all(|id| *id == metrics.id)
+}
+
+/// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters. During a change of
+/// voters, both the old and the new set need a quorum.
+pub(crate) fn quorum_value<T: Ord>(metrics: &RaftMetrics, value_of: impl Fn(u64) -> T) -> Option<T> {
+    let reached_by_majority = |voters: &BTreeSet<u64>| {
+        let mut values: Vec<T> = voters.iter().map(|id| value_of(*id)).collect();
+        values.sort_unstable();
+        values.into_iter().rev().nth(voters.len() / 2)
+    };
+    let configs = metrics.membership_config.membership().get_joint_config();
+    configs.iter().map(reached_by_majority).min().flatten()
+}
+
+/// Returns whether the voters for which `counts` returns true form a quorum.
+pub(crate) fn is_quorum(metrics: &RaftMetrics, counts: impl Fn(u64) -> bool) -> bool {
+    quorum_value(metrics, counts) == Some(true)
 }
 
 /// Returns whether there is a voter other than `me`.
@@ -614,7 +545,7 @@ pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
 }
 
 /// Returns the index through which a node's log is known to match the leader's.
-fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
+pub(crate) fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id)?.as_ref().map(|at| at.index)
 }
@@ -646,28 +577,15 @@ pub(crate) fn is_removed(metrics: &RaftMetrics) -> bool {
     membership.nodes().next().is_some() && membership.get_node(&metrics.id).is_none()
 }
 
-/// Returns the number of voters other than `id`, and the names of any of them that have not responded within `window`.
-fn remaining_voter_status(metrics: &RaftMetrics, id: u64, window: Duration) -> (usize, Vec<String>) {
+/// Returns the number of voters other than `id`, and the names of any of them that have not responded.
+fn remaining_voter_status(metrics: &RaftMetrics, id: u64, has_responded: impl Fn(u64) -> bool) -> (usize, Vec<String>) {
     let membership = metrics.membership_config.membership();
     let remaining: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != id).collect();
-    let has_responded = |voter: &u64| {
-        let at = metrics
-            .heartbeat
-            .as_ref()
-            .and_then(|nodes| nodes.get(voter).copied().flatten());
-        *voter == metrics.id || at.is_some_and(|at| at.elapsed() <= window)
-    };
-    let unreachable = remaining.iter().filter(|voter| !has_responded(voter));
+    let unreachable = remaining
+        .iter()
+        .filter(|voter| **voter != metrics.id && !has_responded(**voter));
     let name = |voter: &u64| membership.get_node(voter).map(|record| record.name.clone());
     (remaining.len(), unreachable.filter_map(name).collect())
-}
-
-/// Returns whether a node has recently responded to this leader.
-fn is_reachable(metrics: &RaftMetrics, id: u64) -> bool {
-    let last_response = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
-    last_response
-        .flatten()
-        .is_some_and(|at| at.elapsed() <= LIVENESS_TIMEOUT)
 }
 
 /// Returns whether the latest membership is a joint configuration that removes the voter `id`.
@@ -702,7 +620,7 @@ fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
 
 /// Returns a learner that is awaiting promotion, has caught up and is reachable. Promoting an unreachable node could
 /// cause quorum loss.
-pub(crate) fn find_promotable_learner(metrics: &RaftMetrics) -> Option<u64> {
+pub(crate) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl Fn(u64) -> bool) -> Option<u64> {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let last = metrics.last_log_index.unwrap_or(0);
@@ -710,7 +628,7 @@ pub(crate) fn find_promotable_learner(metrics: &RaftMetrics) -> Option<u64> {
         .nodes()
         .filter(|(id, record)| record.voter && !voters.contains(id))
         .filter(|(id, _)| match_index(metrics, **id).is_some_and(|at| at + PROMOTION_LAG_MAX >= last))
-        .find(|(id, _)| is_reachable(metrics, **id))
+        .find(|(id, _)| is_reachable(**id))
         .map(|(id, _)| *id)
 }
 
@@ -722,6 +640,7 @@ pub(crate) fn find_promotable_learner(metrics: &RaftMetrics) -> Option<u64> {
 /// only just elected removes no members.
 pub(crate) fn find_member_to_reap(
     metrics: &RaftMetrics,
+    links: &PeerLinks,
     timeouts: ReapTimeouts,
     leader_for: Duration,
 ) -> Option<String> {
@@ -731,20 +650,15 @@ pub(crate) fn find_member_to_reap(
     let config = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = config.voter_ids().collect();
     let since_contact = |id: u64| {
-        let last_response = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
-        last_response
-            .flatten()
-            .map_or(leader_for, |at| at.elapsed().min(leader_for))
+        let since_response = links.find(id).map(|link| link.status.time_since_response());
+        since_response.unwrap_or_default().min(leader_for)
     };
     let liveness = config.nodes().map(|(id, record)| MemberLiveness {
         name: record.name.clone(),
         counts_for_quorum: voters.contains(id),
         is_voter: record.voter,
-        since_contact: if *id == metrics.id {
-            Duration::ZERO
-        } else {
-            since_contact(*id)
-        },
+        is_reachable: *id == metrics.id || links.is_reachable(*id),
+        since_contact: since_contact(*id),
     });
     choose_member_to_reap(&liveness.collect::<Vec<_>>(), timeouts)
 }
@@ -757,6 +671,7 @@ struct MemberLiveness {
     counts_for_quorum: bool,
     /// True if the member is a voter or is awaiting promotion.
     is_voter: bool,
+    is_reachable: bool,
     since_contact: Duration,
 }
 
@@ -775,9 +690,7 @@ fn choose_member_to_reap(members: &[MemberLiveness], timeouts: ReapTimeouts) -> 
                 .iter()
                 .filter(|other| other.counts_for_quorum && other.name != member.name)
         };
-        let reachable = remaining()
-            .filter(|other| other.since_contact <= LIVENESS_TIMEOUT)
-            .count();
+        let reachable = remaining().filter(|other| other.is_reachable).count();
         !member.counts_for_quorum || remaining().count() >= VOTERS_AFTER_REAP_MIN && reachable > remaining().count() / 2
     };
     let found = members.iter().filter(is_overdue).find(is_removable);

@@ -16,6 +16,7 @@ use protocol::entry::ExtensionSet;
 
 use crate::apply::changes::transfer::ChangesChunk;
 use crate::environment::crash_guard::RequestCrash;
+use crate::health::Fitness;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{LogId, TypeConfig, Vote, log_id, position};
 
@@ -117,16 +118,30 @@ pub(crate) struct TransferRequest {
     pub to: u64,
     #[prost(message, optional, tag = "3")]
     pub last_log: Option<Position>,
+    /// True if an operator requested the transfer, so that the voters' priorities must not undo it.
+    #[prost(bool, tag = "4")]
+    pub is_manual: bool,
+}
+
+/// A request that the receiver answers immediately, without waiting for its disk.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct KeepaliveRequest {
+    /// The sender's term if it is the leader, and 0 if it only tests the connection.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// The leader's commit index.
+    #[prost(uint64, tag = "2")]
+    pub committed: u64,
 }
 
 /// A request on a control stream.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct ControlRequest {
-    /// The request's sequence number on its stream, starting at 1. The response echoes it, so that the sender can
-    /// discard late responses.
+    /// The request's sequence number on its stream, starting at 1. The response echoes it, because responses
+    /// arrive in any order.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlRequestKind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "ControlRequestKind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub kind: Option<ControlRequestKind>,
 }
 
@@ -150,6 +165,8 @@ pub(crate) enum ControlRequestKind {
     /// Requests that the leader commit an entry that resets the change feed.
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
+    #[prost(message, tag = "8")]
+    Keepalive(KeepaliveRequest),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -167,7 +184,7 @@ pub(crate) struct ControlResponse {
     /// The sequence number of the request.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlResponseKind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "ControlResponseKind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub kind: Option<ControlResponseKind>,
 }
 
@@ -188,6 +205,9 @@ pub(crate) enum ControlResponseKind {
     StateHashes(StateHashesResponse),
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
+    /// The highest term that the node has seen.
+    #[prost(uint64, tag = "8")]
+    Keepalive(u64),
 }
 
 /// The wire form of a node's `HealthReport`.
@@ -245,6 +265,8 @@ pub(crate) struct StateHashesResponse {
     /// See `HealthReport::opened_at_index`.
     #[prost(uint64, tag = "24")]
     pub opened_at_index: u64,
+    #[prost(message, optional, tag = "25")]
+    pub fitness: Option<Fitness>,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -542,6 +564,7 @@ impl From<&TransferLeaderRequest<TypeConfig>> for TransferRequest {
             from: Some(VoteMessage::from(request.from_leader())),
             to: *request.to_node_id(),
             last_log: request.last_log_id().map(position),
+            is_manual: false,
         }
     }
 }

@@ -1,18 +1,19 @@
 //! Implements openraft's network traits, which send a leader's or candidate's requests to its peers.
 //!
-//! Each peer gets three clients with separate connections, so that a large frame cannot delay a heartbeat:
+//! Each peer gets three connections, so that a large frame cannot delay a heartbeat:
 //!
 //! | Channel | Traffic | Implementation |
 //! | --- | --- | --- |
-//! | control | votes, heartbeats, leadership transfers | [`ControlClient`] |
+//! | control | votes, heartbeats, log probes, leadership transfers | [`PeerLink`] |
 //! | append | log entries | [`AppendPipeline`] |
 //! | bulk | whole databases | [`snapshot`] |
 //!
-//! [`PeerDialer`] opens all of these connections.
+//! The timeouts that openraft passes with its requests are ignored; see [`crate::raft::timeouts`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,60 +23,55 @@ use openraft::OptionalSend;
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 use tracing::warn;
 
 use crate::database::Databases;
-use crate::environment::{Runner, Transport};
+use crate::environment::Runner;
 use crate::error::error_chain;
-use crate::member::{NodeId, Peer};
-use crate::raft::control::ControlClient;
+use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
 use crate::raft::large_entries::LargeEntryFilter;
+use crate::raft::link::{LinkStatus, PeerLink, PeerLinks};
 use crate::raft::log_check::AckedIndexes;
 use crate::raft::membership;
 use crate::raft::messages::{
-    self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, StreamHeader,
+    self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, TransferRequest,
 };
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, Membership, TypeConfig, Vote};
+use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
 use crate::raft::snapshot::{self, SendOptions, Snapshot, SnapshotData};
-
-/// Minimum timeout for a vote, pre-vote or leadership transfer. The peer must fsync its vote before it responds.
-const VOTE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 type RpcError = RPCError<TypeConfig>;
 
 /// Creates this node's clients for its peers.
 pub(crate) struct NetworkFactory {
-    pub dialer: PeerDialer,
+    pub links: Arc<PeerLinks>,
     pub runner: Runner,
     pub progress: Arc<NodeProgress>,
     pub databases: Arc<Databases>,
 }
 
 /// A client for one peer on one channel.
+#[derive(Clone)]
 pub(crate) struct RaftPeerClient {
     dialer: PeerDialer,
-    pub(super) peer: Peer,
+    pub(super) link: Arc<PeerLink>,
     runner: Runner,
     channel: Channel,
-    pub(super) control: ControlClient,
     pub(super) progress: Arc<NodeProgress>,
     pub(super) databases: Arc<Databases>,
 }
 
 impl NetworkFactory {
     fn create_client(&self, target: u64, record: &MemberRecord, channel: Channel) -> RaftPeerClient {
-        let peer = membership::peer(target, record);
         RaftPeerClient {
-            control: ControlClient::new(self.dialer.clone(), peer.clone()),
-            dialer: self.dialer.clone(),
-            peer,
+            dialer: self.links.dialer.clone(),
+            link: self.links.link_to(&membership::peer(target, record)),
             runner: self.runner,
             channel,
             progress: self.progress.clone(),
@@ -101,35 +97,61 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
 }
 
 impl RaftPeerClient {
-    async fn call(&mut self, request: ControlRequestKind, timeout: Duration) -> Result<ControlResponseKind, RpcError> {
-        self.control
-            .call(request, timeout)
-            .await
-            .map_err(|error| to_rpc_error(&error))
-    }
-
-    async fn request_vote(
-        &mut self,
-        request: ControlRequestKind,
-        option: &RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.call(request, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
-            ControlResponseKind::Vote(response) => response.try_into().map_err(|e| to_rpc_error(&e)),
-            _ => Err(to_rpc_error(&messages::invalid_data(
-                "unexpected response to vote request",
-            ))),
+    /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
+    /// acknowledged, so that the peer can detect lost entries after a restart.
+    pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
+        let term = request.vote.leader_id.term;
+        let message = AppendMessage {
+            acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
+            ..AppendMessage::from(&AppendRequest {
+                entries: Vec::new(),
+                ..*request
+            })
+        };
+        let ControlResponseKind::Append(response) = self.link.call(ControlRequestKind::Heartbeat(message)).await?
+        else {
+            return Err(messages::invalid_data("unexpected response to append request"));
+        };
+        if response.kind() != AppendResponseKind::HigherVote {
+            self.link.status.record_acknowledgment(term);
         }
+        Ok(response)
     }
 
-    /// Converts an append request to its wire form. Attaches the index that the peer has already acknowledged, so that
-    /// the peer can detect lost entries after a restart.
-    fn to_append_message(&self, rpc: &AppendEntriesRequest<TypeConfig>) -> AppendMessage {
-        AppendMessage {
-            acknowledged: self
-                .dialer
-                .acknowledged
-                .acked_index(self.peer.id.0, rpc.vote.leader_id.term),
-            ..AppendMessage::from(rpc)
+    /// Returns the result of `request` if the request is a probe, and `None` if its entries have to be sent.
+    ///
+    /// A new leader finds the end of each follower's log by binary search, and openraft attaches up to 512 entries to
+    /// every probe. On a slow link, that would delay the first commit by many seconds. A probe is therefore sent without
+    /// its entries, or not at all if the follower's vote has shown that it has the preceding entry.
+    ///
+    /// The result acknowledges none of the request's entries, so openraft does not count it toward confirming a read
+    /// (invariant D8).
+    async fn answer_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
+        let follower = self.follower_progress(request);
+        let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
+        let is_probe = |previous: &LogId| previous.index > acknowledged && !request.entries.is_empty();
+        let Some(previous) = request.prev_log_id.filter(is_probe) else {
+            return Ok(None);
+        };
+        let common_entry = self.link.status.common_entry(follower.term);
+        if common_entry.is_none_or(|common| previous.index > common.index) {
+            match AppendEntriesResponse::<TypeConfig>::try_from(self.send_without_entries(request).await?)? {
+                AppendEntriesResponse::Conflict => return Ok(Some(Err(StreamAppendError::Conflict(previous)))),
+                AppendEntriesResponse::HigherVote(vote) => return Ok(Some(Err(StreamAppendError::HigherVote(vote)))),
+                AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {}
+            }
+        }
+        follower.record_match(Some(&previous))?;
+        Ok(Some(Ok(Some(previous))))
+    }
+
+    fn follower_progress(&self, request: &AppendRequest) -> FollowerProgress {
+        FollowerProgress {
+            id: self.link.peer.id.0,
+            term: request.vote.leader_id.term,
+            acknowledged: self.dialer.acknowledged.clone(),
+            link: self.link.status.clone(),
+            progress: self.progress.clone(),
         }
     }
 
@@ -138,10 +160,10 @@ impl RaftPeerClient {
         if self.progress.health.quarantine.is_active() {
             return Err(io::Error::other("could not send database: this node is in quarantine"));
         }
-        let duplex = self.dialer.dial(&self.peer, Channel::Bulk).await?;
+        let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
         // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
         // block log purges.
-        let _transfer = self.progress.begin_transfer();
+        let _transfer = (self.progress.begin_transfer(), self.link.status.begin_transfer());
         let sent = snapshot::send(duplex, vote, snapshot, SendOptions::from(self.runner)).await;
         sent.inspect_err(|error| self.report_send_failure(error))
     }
@@ -157,48 +179,46 @@ impl RaftPeerClient {
                 .health
                 .request_verification("a peer found a problem in the database that this node sent");
         }
-        warn!(peer = %self.peer.name, error = error_chain(error), "could not send database, will retry");
+        warn!(peer = %self.link.peer.name, error = error_chain(error), "could not send database, will retry");
     }
 
-    /// Opens a pipelined stream and sends the requests from `input` on it. Returns `None` if there is nothing to send.
+    /// Sends the requests from `input` on a pipelined stream, and returns their results.
     ///
     /// The first request is taken from `input` before connecting. openraft implements its retry backoff by delaying
     /// that request, so connecting first would cause a busy loop while the peer is down.
-    async fn open_pipeline<S>(&self, mut input: S) -> Result<Option<AppendPipeline>, RpcError>
+    async fn replicate<S>(&self, mut input: S) -> io::Result<AppendResults<'static>>
     where
-        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+        S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
     {
         let Some(first) = input.next().await else {
-            return Ok(None);
+            return Ok(stream::empty().boxed());
         };
-        let dialed = self.dialer.dial(&self.peer, Channel::Append).await;
-        let duplex = dialed.map_err(|error| to_rpc_error(&error))?;
-        let follower = FollowerProgress {
-            id: self.peer.id.0,
-            term: first.vote.leader_id.term,
-            acknowledged: self.dialer.acknowledged.clone(),
-            progress: self.progress.clone(),
-        };
-        // The pipeline's task outlives this borrow, so it needs its own client.
-        let client = Self {
-            dialer: self.dialer.clone(),
-            peer: self.peer.clone(),
-            control: ControlClient::new(self.dialer.clone(), self.peer.clone()),
-            progress: self.progress.clone(),
-            databases: self.databases.clone(),
-            ..*self
-        };
+        if let Some(result) = self.answer_probe(&first).await? {
+            return Ok(stream::iter([Ok(result)]).boxed());
+        }
+        let duplex = self.link.take_append_stream().await?;
+        let follower = self.follower_progress(&first);
         let requests = stream::iter([first]).chain(input);
         let filtered = stream::unfold(
-            (requests, LargeEntryFilter { client }),
-            |(mut requests, mut filter)| async move {
+            (requests, LargeEntryFilter { client: self.clone() }),
+            |(mut requests, filter)| async move {
                 let request = filter.filter(requests.next().await?).await;
                 Some((request, (requests, filter)))
             },
         );
-        Ok(Some(AppendPipeline::start(follower, filtered.boxed(), duplex)))
+        let pipeline = AppendPipeline::start(follower, filtered.boxed(), duplex);
+        let results = stream::unfold(pipeline, |mut pipeline| async move {
+            let Some(result) = pipeline.next().await else {
+                pipeline.release_stream();
+                return None;
+            };
+            Some((result, pipeline))
+        });
+        Ok(results.boxed())
     }
 }
+
+type AppendResults<'s> = stream::BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>;
 
 impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SnapshotData;
@@ -206,27 +226,20 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        match self
-            .call(
-                ControlRequestKind::Heartbeat(self.to_append_message(&rpc)),
-                option.soft_ttl(),
-            )
-            .await?
-        {
-            ControlResponseKind::Append(response) => response.try_into().map_err(|e| to_rpc_error(&e)),
-            _ => Err(to_rpc_error(&messages::invalid_data(
-                "unexpected response to append request",
-            ))),
-        }
+        self.link.status.record_heartbeat();
+        let response = self.send_without_entries(&rpc).await;
+        response
+            .and_then(AppendEntriesResponse::try_from)
+            .map_err(|error| to_rpc_error(&error))
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<stream::BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<AppendResults<'s>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -234,32 +247,33 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            let pipeline = self.open_pipeline(input).await?;
-            let responses = stream::unfold(pipeline, |pipeline| async move {
-                let mut pipeline = pipeline?;
-                let response = pipeline.next().await?;
-                Some((response, Some(pipeline)))
-            });
-            Ok(responses.boxed())
+            let results: AppendResults<'s> = self.replicate(input).await.map_err(|error| to_rpc_error(&error))?;
+            Ok(results)
         })
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(ControlRequestKind::Vote((&rpc).into()), &option)
-            .await
-    }
-
-    async fn pre_vote(
-        &mut self,
-        rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(ControlRequestKind::PreVote((&rpc).into()), &option)
-            .await
+        let response = match self.link.call(ControlRequestKind::Vote((&rpc).into())).await {
+            Ok(ControlResponseKind::Vote(response)) => VoteResponse::<TypeConfig>::try_from(response),
+            Ok(_) => Err(messages::invalid_data("unexpected response to vote request")),
+            Err(error) => Err(error),
+        };
+        let response = response.map_err(|error| to_rpc_error(&error))?;
+        // A voter's log is no longer than the candidate's. If both end in the same term, they come from the same leader,
+        // so the voter's log is a prefix of the candidate's. It was fsynced before the vote, and from now on only this
+        // node or a later leader can change it.
+        let (own_end, peer_end) = (rpc.last_log_id, response.last_log_id);
+        if let (Some(own_end), Some(peer_end)) = (own_end.as_ref().map(position), peer_end.as_ref().map(position))
+            && response.vote_granted
+            && own_end.term == peer_end.term
+        {
+            self.link.status.record_common_entry(rpc.vote.leader_id.term, peer_end);
+        }
+        Ok(response)
     }
 
     async fn full_snapshot(
@@ -280,10 +294,13 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     async fn transfer_leader(
         &mut self,
         rpc: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let request = ControlRequestKind::Transfer((&rpc).into());
-        match self.call(request, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
+        let request = ControlRequestKind::Transfer(TransferRequest {
+            is_manual: self.progress.is_transfer_manual.load(Ordering::Relaxed),
+            ..TransferRequest::from(&rpc)
+        });
+        match self.link.call(request).await.map_err(|error| to_rpc_error(&error))? {
             ControlResponseKind::Transfer(response) if response.rejection.is_empty() => Ok(Ok(())),
             ControlResponseKind::Transfer(response) => Err(to_rpc_error(&io::Error::other(response.rejection))),
             _ => Err(to_rpc_error(&messages::invalid_data(
@@ -302,10 +319,6 @@ fn to_rpc_error(error: &io::Error) -> RpcError {
         _ => RPCError::Unreachable(Unreachable::new(error)),
     }
 }
-
-/// Timeout for the response to an append. An fsync normally takes milliseconds, so reconnecting is more likely to help
-/// than waiting longer.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum total size of the unacknowledged requests to one peer. This fits eight full append requests, which exceeds
 /// the bandwidth-delay product of a typical link. A request that is larger than the window is sent once nothing else is
@@ -328,9 +341,7 @@ const COMMIT_UPDATE_DELAY: Duration = Duration::from_millis(2);
 /// its own stream, and cannot make the leader's memory use grow without bound.
 pub(crate) struct AppendPipeline {
     follower: FollowerProgress,
-    rx: mpsc::Receiver<Bytes>,
-    /// Keeps the stream open until all responses have arrived. Dropping the last sender would close the stream.
-    _tx: mpsc::Sender<Bytes>,
+    duplex: Duplex,
     window: Arc<SendWindow>,
     send_task: AbortOnDrop<io::Result<()>>,
     is_input_done: bool,
@@ -343,7 +354,6 @@ impl AppendPipeline {
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
-        let Duplex { tx, rx, .. } = duplex;
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
@@ -352,13 +362,12 @@ impl AppendPipeline {
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
             acknowledged,
             input,
-            tx.clone(),
+            duplex.tx.clone(),
             window.clone(),
         )));
         Self {
             follower,
-            rx,
-            _tx: tx,
+            duplex,
             window,
             send_task,
             is_input_done: false,
@@ -375,17 +384,27 @@ impl AppendPipeline {
             Ok(None) => return None,
             Ok(Some(response)) => messages::from_stream_response(response).and_then(|result| {
                 if let Ok(matched) = &result {
+                    self.follower.link.record_acknowledgment(self.follower.term);
                     self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
             }),
             Err(error) => Err(error),
         };
-        self.failed = result.is_err();
+        // The follower closes the stream after it has rejected a request.
+        self.failed = !matches!(result, Ok(Ok(_)));
         Some(result.map_err(|error| to_rpc_error(&error)))
     }
 
+    /// Keeps the stream for the next pipeline, unless it has failed. Call this after [`Self::next`] has returned `None`.
+    fn release_stream(self) {
+        if !self.failed {
+            self.follower.link.keep_spare_stream(self.duplex);
+        }
+    }
+
     async fn recv_response(&mut self) -> io::Result<Option<AppendResponse>> {
+        let timeout = self.follower.link.timeouts.stall;
         loop {
             let outstanding = !self.window.is_empty();
             if self.is_input_done && !outstanding {
@@ -393,7 +412,7 @@ impl AppendPipeline {
             }
             tokio::select! {
                 biased;
-                frame = self.rx.recv() => {
+                frame = self.duplex.rx.recv() => {
                     let response = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
                     if !self.window.release_oldest() {
                         return Err(messages::invalid_data("unsolicited append response"));
@@ -404,8 +423,9 @@ impl AppendPipeline {
                     self.is_input_done = true;
                     sent.map_err(io::Error::other)??;
                 }
-                () = tokio::time::sleep(RESPONSE_TIMEOUT) => if outstanding {
-                    let text = format!("no response to append request within {RESPONSE_TIMEOUT:?}");
+                () = self.duplex.delivery.wait_for_progress() => self.follower.link.record_delivery(self.follower.term),
+                () = tokio::time::sleep(timeout) => if outstanding {
+                    let text = format!("append request made no progress for {timeout:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
                 },
             }
@@ -420,6 +440,7 @@ pub(crate) struct FollowerProgress {
     /// The term in which this node is the follower's leader.
     pub term: u64,
     pub acknowledged: Arc<AckedIndexes>,
+    pub link: Arc<LinkStatus>,
     pub progress: Arc<NodeProgress>,
 }
 
@@ -536,89 +557,5 @@ impl AppendPacing {
     /// Returns whether more entries are likely to follow soon.
     fn is_steady(&self) -> bool {
         self.is_frequent && self.last.is_some_and(|last| last.elapsed() < COMMIT_UPDATE_DELAY)
-    }
-}
-
-/// Connection timeout, enforced in addition to any timeout in the transport.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Connects this node to its peers.
-#[derive(Clone)]
-pub(crate) struct PeerDialer {
-    pub me: NodeId,
-    /// A random ID for this process. If a data directory was copied, this ID distinguishes the two processes that share
-    /// the node identity.
-    pub process_id: u64,
-    pub transport: Arc<dyn Transport>,
-    pub addresses: Arc<AddressBook>,
-    /// The index that each peer has acknowledged to this node.
-    pub acknowledged: Arc<AckedIndexes>,
-}
-
-impl PeerDialer {
-    /// Connects to `peer` and sends the [`StreamHeader`] message that identifies both ends.
-    ///
-    /// # Errors
-    ///
-    /// Returns the transport's error, or `HostUnreachable` after [`CONNECT_TIMEOUT`].
-    pub(crate) async fn dial(&self, peer: &Peer, channel: Channel) -> io::Result<Duplex> {
-        let peer = self.addresses.resolve(peer);
-        let connecting = self.transport.connect(&peer, channel);
-        let duplex = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await.map_err(|_| {
-            // Do not use `TimedOut`, so that openraft backs off as it does when the peer is down.
-            let text = format!("could not connect to {} within {CONNECT_TIMEOUT:?}", peer.address);
-            io::Error::new(io::ErrorKind::HostUnreachable, text)
-        })??;
-        let header = StreamHeader {
-            version: messages::PROTOCOL_VERSION,
-            from: self.me.0,
-            to: peer.id.0,
-            process_id: self.process_id,
-        };
-        duplex
-            .tx
-            .send(messages::encode_frame(&header))
-            .await
-            .map_err(|_| stream_closed_error())?;
-        Ok(duplex)
-    }
-}
-
-/// Returns the error for a stream that was closed unexpectedly.
-pub(crate) fn stream_closed_error() -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionReset, "connection to peer closed")
-}
-
-/// A task that is aborted when this handle is dropped.
-pub(crate) struct AbortOnDrop<T>(pub tokio::task::JoinHandle<T>);
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-/// The current address of each member, by node identity.
-///
-/// openraft does not recreate its clients when only a member's record changes, so the address is looked up for each
-/// connection attempt.
-#[derive(Debug, Default)]
-pub(crate) struct AddressBook(RwLock<BTreeMap<u64, String>>);
-
-impl AddressBook {
-    /// Replaces all addresses with the addresses in `membership`.
-    pub(crate) fn update(&self, membership: &Membership) {
-        let addresses = membership.nodes().map(|(id, record)| (*id, record.address.clone()));
-        *self.0.write() = addresses.collect();
-    }
-
-    /// Returns `peer` with its current address, or unchanged if it is not a member.
-    fn resolve(&self, peer: &Peer) -> Peer {
-        let addresses = self.0.read();
-        let mut peer = peer.clone();
-        if let Some(address) = addresses.get(&peer.id.0) {
-            peer.address.clone_from(address);
-        }
-        peer
     }
 }

@@ -2,7 +2,7 @@
 //! entries.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use common::Backoff;
@@ -57,6 +57,8 @@ pub(crate) struct NodeProgress {
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
+    /// Whether an operator requested this node's latest leadership transfer.
+    pub is_transfer_manual: AtomicBool,
     pub crash_guard: Arc<CrashGuard>,
     pub metrics: Arc<StoreMetrics>,
     /// Divergence detection and quarantine state.
@@ -79,6 +81,7 @@ impl NodeProgress {
             retain_from: AtomicU64::new(0),
             transfers: Mutex::new((0, None)),
             received_index: AtomicU64::new(0),
+            is_transfer_manual: AtomicBool::new(false),
             crash_guard,
             metrics: Arc::default(),
             health: Arc::new(health),

@@ -13,25 +13,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::{LinearizableReadError, RaftError};
+use openraft::raft::linearizable_read::LinearizerOption;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::error::Error;
-use crate::member::{NodeId, Peer};
-use crate::raft::control::ControlClient;
+use crate::member::Peer;
+use crate::raft::link::PeerLinks;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
-use crate::raft::network::PeerDialer;
 use crate::raft::{Raft, convert_fatal_error, forwarded_leader, membership};
 use crate::supervisor::restart_on_panic;
-
-/// Timeout for a follower's request to the leader, which includes the leader's own quorum round trip.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Timeout for one round of leadership confirmation, so that a stuck round does not delay later reads indefinitely.
-const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean
 /// that the current round is stuck.
@@ -40,6 +33,8 @@ const WAITING_READS_MAX: usize = 65_536;
 /// Batches read index requests to one [`ReadIndexSource`].
 pub(crate) struct ConfirmationRounds<S> {
     source: S,
+    /// Timeout for one round, so that a stuck round does not delay later reads indefinitely.
+    timeout: Duration,
     state: Mutex<State>,
 }
 
@@ -50,9 +45,10 @@ struct State {
 }
 
 impl<S: ReadIndexSource> ConfirmationRounds<S> {
-    pub(crate) fn new(source: S) -> Arc<Self> {
+    pub(crate) fn new(source: S, timeout: Duration) -> Arc<Self> {
         Arc::new(Self {
             source,
+            timeout,
             state: Mutex::default(),
         })
     }
@@ -120,10 +116,11 @@ async fn run_rounds<S: ReadIndexSource>(rounds: Arc<ConfirmationRounds<S>>) {
         if waiting.is_empty() {
             return;
         }
-        let result = match tokio::time::timeout(ROUND_TIMEOUT, rounds.source.obtain_read_index()).await {
+        let result = match tokio::time::timeout(rounds.timeout, rounds.source.obtain_read_index()).await {
             Ok(result) => result.map_err(RoundError::from),
             Err(_) => Err(RoundError::LeaderUnverified(format!(
-                "no response within {ROUND_TIMEOUT:?}"
+                "no response within {:?}",
+                rounds.timeout
             ))),
         };
         for waiter in waiting {
@@ -154,11 +151,17 @@ impl From<RoundError> for Error {
 }
 
 /// Obtains a read index on the leader, by confirming its leadership with a quorum.
-pub(crate) struct LeaderReadIndex(pub Raft);
+pub(crate) struct LeaderReadIndex {
+    pub raft: Raft,
+    /// How long openraft waits for the quorum. The wait ends earlier if this node steps down.
+    pub timeout: Duration,
+}
 
 impl ReadIndexSource for LeaderReadIndex {
     async fn obtain_read_index(&self) -> Result<u64, Error> {
-        match self.0.get_read_linearizer(ReadPolicy::ReadIndex).await {
+        // With a maximum age of zero, only a request that is sent from now on can confirm the read.
+        let read_index = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(self.timeout);
+        match self.raft.get_read_linearizer(read_index).await {
             Ok(linearizer) => Ok(linearizer.read_log_id().index()),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => Err(Error::NotLeader {
                 leader: forwarded_leader(&forward),
@@ -174,26 +177,27 @@ impl ReadIndexSource for LeaderReadIndex {
 /// Obtains a read index on a follower, by requesting it from the leader.
 pub(crate) struct FollowerReadIndex {
     pub raft: Raft,
-    pub dialer: PeerDialer,
-    /// The connection to the most recently contacted leader.
-    pub control: tokio::sync::Mutex<Option<(NodeId, ControlClient)>>,
+    pub links: Arc<PeerLinks>,
 }
 
 impl ReadIndexSource for FollowerReadIndex {
     async fn obtain_read_index(&self) -> Result<u64, Error> {
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        let leader = membership::leader(&metrics).ok_or(Error::NotLeader { leader: None })?;
-        let mut slot = self.control.lock().await;
-        if slot.as_ref().is_none_or(|(id, _)| *id != leader.id) {
-            *slot = Some((leader.id, ControlClient::new(self.dialer.clone(), leader.clone())));
-        }
-        let Some((_, control)) = slot.as_mut() else {
-            return Err(Error::NotLeader { leader: None });
+        let mut changes = self.raft.server_metrics();
+        let vote = changes.borrow_watched().vote;
+        let leader = membership::leader(&self.raft.metrics().borrow_watched());
+        // The caller knows of another leader that openraft has not recorded yet. It retries after this error.
+        let changing = || Error::LeaderUnverified("the leader is changing".to_owned());
+        let leader = leader
+            .filter(|leader| leader.id != self.links.dialer.me)
+            .ok_or_else(changing)?;
+        let link = self.links.link_to(&leader);
+        let vote_changed = async { while changes.changed().await.is_ok() && changes.borrow_watched().vote == vote {} };
+        let response = tokio::select! {
+            biased;
+            response = link.call(ControlRequestKind::ReadIndex(ReadIndexRequest {})) => response,
+            () = vote_changed => return Err(changing()),
         };
-        match control
-            .call(ControlRequestKind::ReadIndex(ReadIndexRequest {}), REQUEST_TIMEOUT)
-            .await
-        {
+        match response {
             Ok(ControlResponseKind::ReadIndex(index)) => Ok(index),
             Ok(_) => Err(Error::LeaderUnverified(
                 "unexpected response to read index request".to_owned(),

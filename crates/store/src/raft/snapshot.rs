@@ -47,10 +47,10 @@ use crate::error::{Error, error_chain};
 use crate::health::DatabaseOrigin;
 use crate::member::{NodeId, Peer};
 use crate::raft::codec::{self, VoteMessage};
+use crate::raft::dialer::stream_closed_error;
 use crate::raft::messages::{
     self, BulkFrame, BulkFrameKind, InstallResponse, LoadDataChunk, ResyncRequest, SnapshotHeader,
 };
-use crate::raft::network::stream_closed_error;
 use crate::raft::proposal::{AppendRequest, SnapshotMeta, TypeConfig, Vote, log_id};
 use crate::raft::{RaftNode, control};
 
@@ -608,7 +608,7 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
         .apply_wait
         .blocked_index()
         .map_or(applied, |blocked| blocked.max(applied));
-    let mut duplex = raft_node.dialer.dial(leader, Channel::Bulk).await?;
+    let mut duplex = raft_node.links.dialer.dial(leader, Channel::Bulk).await?;
     send_message(&mut duplex, BulkFrameKind::Resync(ResyncRequest { index_min })).await?;
     let header = match recv_message(&mut duplex).await? {
         BulkFrameKind::Header(header) => header,

@@ -72,12 +72,18 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
         }
         Some(ControlRequestKind::Heartbeat(message)) => Some(ControlRequestKind::Heartbeat(reencode_append(message)?)),
         Some(ControlRequestKind::Transfer(message)) => {
-            let reencoded = TransferRequest::from(&TransferLeaderRequest::<TypeConfig>::try_from(message.clone())?);
+            let reencoded = TransferRequest {
+                is_manual: message.is_manual,
+                ..TransferRequest::from(&TransferLeaderRequest::<TypeConfig>::try_from(message.clone())?)
+            };
             assert_eq!(reencoded, message, "transfer request changed in round trip");
             Some(ControlRequestKind::Transfer(reencoded))
         }
         kind @ (Some(
-            ControlRequestKind::ReadIndex(_) | ControlRequestKind::StateHashes(_) | ControlRequestKind::ResetFeed(_),
+            ControlRequestKind::ReadIndex(_)
+            | ControlRequestKind::StateHashes(_)
+            | ControlRequestKind::ResetFeed(_)
+            | ControlRequestKind::Keepalive(_),
         )
         | None) => kind,
     };
@@ -101,6 +107,7 @@ fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResp
         Some(ControlResponseKind::Failed(text)) => Some(ControlResponseKind::Failed(text)),
         Some(ControlResponseKind::Transfer(message)) => Some(ControlResponseKind::Transfer(message)),
         Some(ControlResponseKind::ResetFeed(message)) => Some(ControlResponseKind::ResetFeed(message)),
+        Some(ControlResponseKind::Keepalive(term)) => Some(ControlResponseKind::Keepalive(term)),
         Some(ControlResponseKind::ReadIndex(index)) => Some(ControlResponseKind::ReadIndex(index)),
         Some(ControlResponseKind::StateHashes(message)) => {
             let clock_us = message.clock_us;

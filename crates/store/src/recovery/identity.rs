@@ -12,7 +12,6 @@
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
 use common::state_file::{self, StateFileFormat};
 use prost::Message;
@@ -24,7 +23,7 @@ use crate::config::Config;
 use crate::environment::{Environment, Random};
 use crate::error::Error;
 use crate::member::{NodeId, Peer};
-use crate::raft::network::PeerDialer;
+use crate::raft::dialer::PeerDialer;
 use crate::raft::proposal::Membership;
 use crate::raft::{control, membership};
 use crate::recovery::invalid_data_dir;
@@ -276,13 +275,7 @@ pub(crate) async fn resolve_identity(
         IdentityDecision::Member(id) => persist_member_identity(identity, id, config),
         IdentityDecision::NotJoined => Ok(identity),
         IdentityDecision::Moved(previous) => {
-            let dialer = PeerDialer {
-                me: previous.id,
-                process_id: environment.random.next(),
-                transport: environment.transport.clone(),
-                addresses: Arc::default(),
-                acknowledged: Arc::default(),
-            };
+            let dialer = PeerDialer::new(previous.id, config, environment);
             if control::is_running_elsewhere(&dialer, previous.clone()).await {
                 let what = format!(
                     "is a copy of the data directory of node {}, which is still running at {}; stop that node \

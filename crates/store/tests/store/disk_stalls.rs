@@ -98,16 +98,14 @@ impl LogFile for StallingFile {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_survive_disk_stall_longer_than_lease() {
-    let lease = Duration::from_secs(2);
-    let cluster = Cluster::form_with(&["a", "b", "c"], |config| config.election_timeout = lease).await;
+async fn writes_survive_disk_stall_longer_than_election_timeout() {
+    let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     cluster.network.stall.set_stalled(true);
     let mut writes = Vec::new();
-    // Keep writing for 3 seconds, or 1.5 times the leader's lease. The lease expires during the stall, but a leader
-    // without quorum contact keeps accepting writes for twice as long as the stall lasts.
-    let mut ticker = tokio::time::interval(lease / 20);
+    // Keep writing for 3 seconds, during which no heartbeat is answered.
+    let mut ticker = tokio::time::interval(Duration::from_millis(100));
     for id in 0..30 {
         ticker.tick().await;
         let leader = leader.clone();

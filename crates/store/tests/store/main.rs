@@ -1,9 +1,11 @@
 //! Integration tests for the store's public API. Nodes use real files and an in-process transport.
 
 mod archive;
+mod availability;
 mod changes;
 mod check;
 mod cluster;
+mod conditions;
 mod copied_directories;
 mod corrupt_database;
 mod crashes;
@@ -13,6 +15,7 @@ mod divergence;
 mod extensions;
 mod flags;
 mod idle;
+mod leadership;
 mod load;
 mod membership;
 mod network;

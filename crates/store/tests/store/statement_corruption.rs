@@ -50,7 +50,6 @@ async fn wait_for_repair(node: &Node) {
 
 async fn restart_inline(cluster: &mut Cluster, node: Node, change: impl FnOnce(&Path)) -> Node {
     let config = Config {
-        election_timeout: std::time::Duration::from_secs(1),
         ..cluster.stop(&node).await
     };
     drop(node);

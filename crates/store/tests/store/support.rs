@@ -23,6 +23,7 @@ use store::{Error, Node};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
+use crate::conditions::{Conditions, relay_frames, wait};
 use crate::disk_stalls::{Stall, StallingDisk};
 
 /// How long a test waits for a condition before it fails. On a busy machine, a verification at idle CPU priority may
@@ -55,6 +56,8 @@ pub struct TestNetwork {
     pub stall: Arc<Stall>,
     /// Delay between applying a batch and reporting it to Raft.
     pub apply_delay: Mutex<Duration>,
+    /// The network and the disks of nodes that run inline.
+    pub conditions: Arc<Mutex<Conditions>>,
 }
 
 impl TestNetwork {
@@ -76,20 +79,25 @@ impl TestNetwork {
     }
 }
 
-pub struct TestTransport(pub Arc<TestNetwork>);
+/// The transport and the clock of one node.
+struct TestHost {
+    network: Arc<TestNetwork>,
+    name: String,
+    runner: Runner,
+}
 
-impl Transport for TestTransport {
+impl Transport for TestHost {
     fn connect(&self, peer: &Peer, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let node = self.0.nodes.lock().get(&peer.address).cloned();
-        let fault = self.0.faults.lock().get(&peer.address).copied();
+        let node = self.network.nodes.lock().get(&peer.address).cloned();
+        let fault = self.network.faults.lock().get(&peer.address).copied();
+        let conditions = (self.runner == Runner::Inline).then(|| self.network.conditions.clone());
+        let names = [self.name.clone(), peer.name.clone()];
         Box::pin(async move {
             let (to, from_here) = mpsc::channel(QUEUED_FRAMES_MAX);
             let (from_there, back) = mpsc::channel(QUEUED_FRAMES_MAX);
             match fault {
                 Some(Fault::Hangs) => std::future::pending().await,
-                Some(Fault::Slow(delay)) => {
-                    let _ = tokio::time::timeout(delay, std::future::pending::<()>()).await;
-                }
+                Some(Fault::Slow(delay)) => wait(delay).await,
                 Some(Fault::Unresponsive) => {
                     // Keep the peer's ends of the channels open, without reading from them, until the connecting node
                     // drops its ends.
@@ -110,21 +118,26 @@ impl Transport for TestTransport {
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
             let remote = Duplex::new(from_there, from_here);
             tokio::spawn(async move { node.serve_peer_stream(channel, remote).await });
-            Ok(Duplex::new(to, back))
+            match conditions {
+                Some(conditions) => relay_frames(conditions, names, Duplex::new(to, back)).await,
+                None => Ok(Duplex::new(to, back)),
+            }
         })
     }
 }
 
-struct WallClock(Arc<TestNetwork>);
-
-impl Clock for WallClock {
+impl Clock for TestHost {
     fn now_us(&self) -> i64 {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
         i64::try_from(since.as_micros()).expect("before the year 294,000")
     }
 
     fn simulated_apply_delay(&self) -> Duration {
-        *self.0.apply_delay.lock()
+        *self.network.apply_delay.lock()
+    }
+
+    fn simulated_flush_delay(&self, _random: u64) -> Duration {
+        self.network.conditions.lock().flush_delay(&self.name)
     }
 
     fn simulates_slow_request(&self, random: u64) -> bool {
@@ -140,12 +153,10 @@ impl Random for CounterRandom {
     }
 }
 
-/// Returns a node configuration with a long election timeout. Most tests assume that the leader does not change, and
-/// with this timeout, it does not unless the machine stalls for more than 4.5 seconds.
+/// Returns the default configuration for the node `name`.
 pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
     Config {
         voter,
-        election_timeout: Duration::from_secs(3),
         ..Config::new(dir.to_owned(), name.to_owned(), format!("{name}:4002"))
     }
 }
@@ -158,13 +169,18 @@ pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<Test
     // Every node gets a unique seed, including after a restart.
     static OPENED: AtomicU64 = AtomicU64::new(1);
     let seed = OPENED.fetch_add(1, Ordering::Relaxed) << 32 | u64::from(std::process::id());
+    let host = Arc::new(TestHost {
+        network: network.clone(),
+        name: config.name.clone(),
+        runner,
+    });
     let environment = Environment {
-        transport: Arc::new(TestTransport(network.clone())),
+        transport: host.clone(),
         disk: Arc::new(StallingDisk {
             disk: raft_log::FsDisk::new(config.dir.join("log")).expect("a log directory"),
             stall: network.stall.clone(),
         }),
-        clock: Arc::new(WallClock(network.clone())),
+        clock: host,
         random: Arc::new(CounterRandom(AtomicU64::new(seed))),
         runner,
         machine: HostMachine::default(),
@@ -190,9 +206,7 @@ impl Cluster {
     /// Forms a cluster whose nodes do their blocking work inline instead of on separate threads, so that Tokio's
     /// virtual time does not advance during that work.
     pub async fn form_inline(names: &[&str]) -> Self {
-        // Virtual time does not stall, so a short election timeout is safe.
-        let configure = |config: &mut Config| config.election_timeout = Duration::from_secs(1);
-        Self::form_with_runner(Runner::Inline, names, configure).await
+        Self::form_with_runner(Runner::Inline, names, |_| {}).await
     }
 
     /// Forms a cluster, applying `change` to each node's configuration.
@@ -298,7 +312,7 @@ pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
     let deadline = tokio::time::Instant::now() + TIMEOUT;
     let reply = loop {
         match execute(node, statements).await {
-            // The leader's lease expired on a busy machine. The write was definitely not appended, so it is safe to
+            // The leader lost contact with its quorum on a busy machine. The write was definitely not appended, so it is safe to
             // retry.
             Err(Error::NotLeader { leader: None }) => assert!(poll.tick().await < deadline, "no lease"),
             result => break result.expect("write accepted"),
@@ -313,12 +327,7 @@ pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
 
 /// Transfers leadership to `successor`, and asserts that it takes over.
 pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
-    // A successor ignores the request unless it has fsynced the leader's whole log.
-    wait_for("an up-to-date successor", || {
-        let status = leader.status();
-        (!status.is_joint && successor.status().flushed >= status.last_log.0).then_some(())
-    })
-    .await;
+    wait_for("a settled membership", || (!leader.status().is_joint).then_some(())).await;
     let transferred = retry_while_peers_are_slow(|| leader.transfer_leadership(Some(&successor.peer().name), TIMEOUT));
     transferred.await.expect("leadership transferred");
 }
@@ -329,7 +338,7 @@ pub async fn remove_member_ok(leader: &Node, name: &str) {
     removed.await.expect("removed");
 }
 
-/// Repeats `request` while the leader rejects it because a peer did not respond within one second, which happens to
+/// Repeats `request` while the leader rejects it because a peer did not respond in time, which happens to
 /// healthy peers on a busy machine. Returns the last result after [`TIMEOUT`].
 async fn retry_while_peers_are_slow<F: Future<Output = Result<(), Error>>>(
     request: impl Fn() -> F,

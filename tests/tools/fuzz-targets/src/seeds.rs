@@ -487,6 +487,7 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
         applied_index: 8,
         members: vec![7, 8],
         cluster: 5,
+        stalls: Vec::new(),
     };
     let chunk = Fragment {
         bytes: "chunk".into(),

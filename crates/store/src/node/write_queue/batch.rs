@@ -19,7 +19,9 @@ use crate::apply::{Applier, Entry, EntryBody};
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
 use crate::error::{Error, error_chain};
+use crate::node::disk_space::DiskSpace;
 use crate::node::write_queue::{Phase, RunningRequest, Ticket, WriteQueue};
+use crate::raft::proposal::command_size;
 use crate::raft::state_machine::BATCH_ENTRIES_MAX;
 
 /// A batch takes no further requests after it has executed for this long.
@@ -45,8 +47,7 @@ pub(super) struct BatchBuilder {
     pub queue: Arc<WriteQueue>,
     pub environment: Environment,
     pub term: u64,
-    /// Free disk space above the watermark, in bytes.
-    pub disk_headroom_bytes: u64,
+    pub disk_space: Arc<DiskSpace>,
 }
 
 /// Why the transaction of a batch must be rolled back.
@@ -196,7 +197,31 @@ impl BatchBuilder {
         u32::try_from(running.time_max.as_millis()).unwrap_or(u32::MAX).max(1)
     }
 
+    /// Executes a request. Below the disk watermark, a client's write must not grow the database file, and must safely
+    /// fit in the remaining space.
     fn execute(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
+        let is_write = matches!(
+            item.command.action,
+            Some(CommandAction::Write(_) | CommandAction::Transaction(_))
+        );
+        if !is_write || !self.disk_space.is_full() {
+            return self.execute_command(applier, item);
+        }
+        let is_vacuum = Batching::for_command(&item.command) == Batching::Unexecuted;
+        if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command)) {
+            return Err(self.disk_space.full_error());
+        }
+        let bytes_before = applier.file_bytes()?;
+        match self.execute_command(applier, item)? {
+            BatchStep::NeedsEmptyBatch => Ok(BatchStep::NeedsEmptyBatch),
+            // After an interrupt, SQLite has rolled back, and any further statement would be interrupted too.
+            step if applier.interrupt_handle().is_requested() => Ok(step),
+            _ if applier.file_bytes()? > bytes_before => Err(self.disk_space.full_error()),
+            _ => Ok(BatchStep::ExecutedLast),
+        }
+    }
+
+    fn execute_command(&self, applier: &mut Applier, item: &mut BatchItem) -> Result<BatchStep, Error> {
         let batching = Batching::for_command(&item.command);
         fault!(ProposeWithoutExecuting, let batching = Batching::Unexecuted);
         if batching == Batching::Unexecuted {
@@ -229,7 +254,7 @@ impl BatchBuilder {
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let (needed, available) = (2 * applier.used_bytes()?, self.disk_headroom_bytes);
+        let (needed, available) = (2 * applier.used_bytes()?, self.disk_space.headroom_bytes());
         if needed <= available {
             return Ok(());
         }

@@ -24,8 +24,8 @@ use crate::raft::{ProposalResults, membership};
 /// How often the task checks timeouts and leadership while a batch is in progress.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Delay before a batch is proposed again after the leader's lease has expired. The lease expires when no quorum has
-/// responded to the leader recently.
+/// Delay before a batch is proposed again if the leader has no lease. That is the case until a quorum of the current
+/// voters has responded to it.
 const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// The leader's term and the last index in its log. A batch is executed on the assumption that its entries will
@@ -126,7 +126,7 @@ async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
         queue: queue.clone(),
         environment: inner.environment.clone(),
         term: end.term,
-        disk_headroom_bytes: inner.disk_space.headroom_bytes(),
+        disk_space: inner.disk_space.clone(),
     };
     let mut built = pin!(inner.executor.run(move |applier| builder.build(applier)));
     let built = loop {
@@ -173,7 +173,7 @@ async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
 enum ProposalOutcome {
     /// The batch was appended. Its requests have been completed or requeued, or another task will do so.
     Appended,
-    /// The batch was not appended, but a quorum may renew this leader's lease soon, e.g. after a disk stall.
+    /// The batch was not appended, but a quorum may grant this leader a lease soon.
     LeaseExpired,
     /// The batch was not appended, and its requests have failed.
     Rejected,

@@ -7,8 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use net::{BoxFuture, Channel, Duplex};
-use openraft::metrics::SerdeInstant;
-use openraft::type_config::TypeConfigExt;
 use openraft::{EntryPayload, ServerState};
 use protocol::Position;
 use tempfile::TempDir;
@@ -21,7 +19,7 @@ use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
     self, AppendMessage, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, StreamHeader,
 };
-use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, TypeConfig, log_id};
+use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, log_id};
 use crate::raft::{RaftMetrics, membership};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
@@ -159,7 +157,7 @@ async fn implausibly_high_term_is_rejected() {
 
 /// Returns a leader's metrics for a cluster with one voter and one learner awaiting promotion. `matched` is the
 /// learner's match index, and `last_response` is how long ago the learner last responded.
-fn make_leader_metrics(matched: Option<u64>, last_response: Option<Duration>) -> RaftMetrics {
+fn make_leader_metrics(matched: Option<u64>) -> RaftMetrics {
     let at = |index| log_id(Position { term: 1, index });
     let nodes = BTreeMap::from([(1, make_member_record("a", true)), (2, make_member_record("b", true))]);
     let members = Membership::new(vec![BTreeSet::from([1])], nodes).expect("valid");
@@ -169,43 +167,22 @@ fn make_leader_metrics(matched: Option<u64>, last_response: Option<Duration>) ->
     metrics.last_log_index = Some(10_000);
     metrics.membership_config = Arc::new(StoredMembership::new(Some(at(3)), members));
     metrics.replication = Some(BTreeMap::from([(2, matched.map(at))]));
-    let then = last_response.map(|ago| SerdeInstant::new(TypeConfig::now() - ago));
-    metrics.heartbeat = Some(BTreeMap::from([(2, then)]));
     metrics
 }
 
-#[tokio::test(start_paused = true)]
-async fn learner_is_promoted_when_caught_up_and_reachable() {
-    let now = Some(Duration::ZERO);
-    assert_eq!(
-        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), now)),
-        Some(2)
-    );
-    assert_eq!(
-        membership::find_promotable_learner(&make_leader_metrics(Some(100), now)),
-        None,
-        "the learner is lagging"
-    );
-    assert_eq!(
-        membership::find_promotable_learner(&make_leader_metrics(None, now)),
-        None,
-        "the learner has no entries"
-    );
-    assert_eq!(
-        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), None)),
-        None
-    );
-    let long_ago = Some(Duration::from_secs(5));
-    assert_eq!(
-        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), long_ago)),
-        None,
-        "the learner is unreachable"
-    );
+#[test]
+fn learner_is_promoted_when_caught_up_and_reachable() {
+    let find =
+        |matched, is_reachable| membership::find_promotable_learner(&make_leader_metrics(matched), |_| is_reachable);
+    assert_eq!(find(Some(9_999), true), Some(2));
+    assert_eq!(find(Some(100), true), None, "the learner is lagging");
+    assert_eq!(find(None, true), None, "the learner has no entries");
+    assert_eq!(find(Some(9_999), false), None, "the learner is unreachable");
 }
 
 #[test]
 fn removed_leader_cannot_change_the_membership() {
-    let mut metrics = make_leader_metrics(None, None);
+    let mut metrics = make_leader_metrics(None);
     assert!(membership::may_change_membership(&metrics));
     // A non-voter can still be elected, and remains the leader until its removal is committed.
     metrics.id = 2;

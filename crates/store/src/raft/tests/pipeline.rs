@@ -1,5 +1,6 @@
 //! Tests for flow control on pipelined append streams.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,12 +15,15 @@ use protocol::entry::{Command, CommandAction};
 use protocol::request::{Statement, WriteRequest};
 use tokio::sync::mpsc;
 
+use crate::config::Config;
 use crate::environment::tests;
 use crate::health::ReplicaHealth;
+use crate::raft::link::LinkStatus;
 use crate::raft::messages::{self, AppendResponse, AppendResponseKind};
 use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::timeouts::Timeouts;
 
 /// Returns an append request with one entry at `index`. The entry is about `bytes` bytes long.
 fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
@@ -67,7 +71,9 @@ where
         Arc::default(),
     ));
     progress.set_retain_from(retain_from);
+    let config = Config::new(PathBuf::new(), String::new(), String::new());
     let follower = FollowerProgress {
+        link: Arc::new(LinkStatus::new(Timeouts::new(&config))),
         id: 2,
         term: 1,
         acknowledged: Arc::default(),

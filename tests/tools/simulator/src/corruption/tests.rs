@@ -55,6 +55,8 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         restores: 0,
         health,
         clock_skews_us: Vec::new(),
+        stalls: Vec::new(),
+        round_trips: Vec::new(),
         known_keys: KnownKeys::default(),
         load_check: None,
         extensions: ExtensionStatus::default(),

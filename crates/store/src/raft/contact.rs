@@ -1,0 +1,190 @@
+//! Tracks whether there is a live leader: on a follower, the last request from the leader, and on the leader, the last
+//! responses from a quorum.
+//!
+//! openraft's own view is not sufficient. It reports the leader of the current term until another leader is elected,
+//! which never happens after quorum loss, and it reports nothing new while it waits for an fsync.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::error::Error;
+use crate::member::Peer;
+use crate::raft::{RaftMetrics, RaftNode, membership};
+
+/// The last contact with a leader, and the commit index that leaders have reported.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LeaderContactState {
+    /// Time of the last request from a leader.
+    pub at: Option<Instant>,
+    /// That leader's identity.
+    pub leader: u64,
+    /// That leader's term.
+    pub term: u64,
+    /// The highest commit index that a leader has reported.
+    pub committed: u64,
+    /// The first commit index that a leader reported to this process.
+    pub first_committed: u64,
+    /// When `committed` last advanced.
+    pub committed_advanced_at: Option<Instant>,
+    /// When this node was last observed to be the leader and in contact with a quorum.
+    pub last_led_at: Option<Instant>,
+    /// The last term in which this node was the leader, and when its contact with a quorum expires.
+    pub quorum_until: Option<(u64, Instant)>,
+}
+
+impl LeaderContactState {
+    /// Returns zero if `applied` has reached the reported commit index. Otherwise returns the time since that commit
+    /// index last advanced.
+    pub(crate) fn time_behind(&self, applied: u64) -> Duration {
+        if self.committed <= applied {
+            Duration::ZERO
+        } else {
+            self.committed_advanced_at.map_or(Duration::ZERO, |at| at.elapsed())
+        }
+    }
+}
+
+impl RaftNode {
+    /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
+    pub(crate) fn leader(&self) -> Option<Peer> {
+        self.with_metrics(|metrics| {
+            let id = self.find_leader(metrics)?;
+            let record = metrics.membership_config.membership().get_node(&id)?;
+            Some(membership::peer(id, record))
+        })
+    }
+
+    /// Returns the identity of [`Self::leader`], without checking that it is a member.
+    pub(crate) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
+        if self.is_active_leader(metrics) {
+            return Some(self.id.0);
+        }
+        let contact = self.last_leader_contact();
+        let silence = contact.at?.elapsed();
+        // The first comparison avoids looking up the latency for every request.
+        let is_alive = silence < self.timeouts.silence(Duration::ZERO)
+            || silence < self.timeouts.silence(self.links.latency(contact.leader));
+        (is_alive && contact.term >= metrics.current_term).then_some(contact.leader)
+    }
+
+    /// Returns whether [`Self::leader`] is this node.
+    pub(crate) fn is_leader(&self) -> bool {
+        self.with_metrics(|metrics| {
+            let is_member = metrics.membership_config.membership().get_node(&self.id.0).is_some();
+            is_member && self.is_active_leader(metrics)
+        })
+    }
+
+    /// Returns whether this node was elected, has not stepped down, and knows of no newer leader.
+    pub(crate) fn is_elected(&self, metrics: &RaftMetrics) -> bool {
+        membership::is_elected(metrics) && metrics.current_term > self.ended_term.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether this node is elected, and a quorum has recently responded to it.
+    pub(super) fn is_active_leader(&self, metrics: &RaftMetrics) -> bool {
+        let has_quorum_contact = || {
+            // A heartbeat is acknowledged only after the follower's pending fsync, so on slow disks the keepalives count
+            // too. They count only after the first heartbeat, before which openraft rejects writes.
+            let Some(sent_at) = &metrics.last_quorum_acked else {
+                return false;
+            };
+            openraft::Instant::elapsed(&**sent_at) < self.timeouts.silence(Duration::ZERO)
+                || self.last_leader_contact().quorum_until > Some((metrics.current_term, Instant::now()))
+        };
+        self.is_elected(metrics) && (membership::is_only_voter(metrics) || has_quorum_contact())
+    }
+
+    /// Returns true if this node is the leader, and false if another node is.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NotLeader`] if no leader is known.
+    pub(crate) fn check_leadership(&self) -> Result<bool, Error> {
+        if self.is_leader() {
+            return Ok(true);
+        }
+        let leader = self.leader().ok_or(Error::NotLeader { leader: None })?;
+        Ok(leader.id == self.id)
+    }
+
+    /// Returns whether any node, including this one, was recently an active leader, or a leader is being elected. If
+    /// that is the case but no leader is known now, a new leader can be expected soon.
+    pub(crate) fn expects_leader(&self) -> bool {
+        let contact = self.last_leader_contact();
+        let latency = self.voter_latency();
+        let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
+        let last_active = contact.at.max(contact.last_led_at);
+        last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
+    }
+
+    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
+    /// the case now. Called periodically.
+    pub(crate) fn record_leadership(&self) {
+        if self.with_metrics(|metrics| self.is_active_leader(metrics)) {
+            self.leader_contact.lock().last_led_at = Some(Instant::now());
+        }
+    }
+
+    /// Returns the highest term that this node has seen, even if openraft has not recorded it yet.
+    pub(super) fn highest_term(&self) -> u64 {
+        let voted = self.storage.last_vote().map_or(0, |saved| saved.vote.term);
+        let recorded = self.with_metrics(|metrics| metrics.current_term);
+        recorded.max(voted).max(self.last_leader_contact().term)
+    }
+
+    /// Records that a request has just arrived from `leader`, with its `term` and commit index. Ignores a request from
+    /// an earlier term.
+    pub(super) fn record_leader_contact(&self, leader: u64, term: u64, committed: u64) {
+        if term < self.highest_term() {
+            return;
+        }
+        self.ended_term.fetch_max(term, Ordering::Relaxed);
+        let (mut contact, now) = (self.leader_contact.lock(), Instant::now());
+        if term >= contact.term {
+            (contact.at, contact.leader, contact.term) = (Some(now), leader, term);
+        }
+        if contact.first_committed == 0 {
+            contact.first_committed = committed;
+        }
+        if committed > contact.committed {
+            contact.committed = committed;
+            contact.committed_advanced_at = Some(now);
+        }
+    }
+
+    /// Records that a part of a slow append request has just arrived from the node `sender`. The request can saturate
+    /// the link, and so delay the heartbeats.
+    pub(super) fn record_partial_request(&self, sender: u64) {
+        let contact = self.last_leader_contact();
+        if contact.leader == sender {
+            self.record_leader_contact(sender, contact.term, 0);
+        }
+    }
+
+    /// Returns the time of the last contact with a leader, and the commit indexes that leaders have reported.
+    pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
+        *self.leader_contact.lock()
+    }
+
+    /// Returns whether a slow append request has recently made progress toward a voter.
+    pub(crate) fn is_delivering_to_voter(&self) -> bool {
+        let config = self.with_metrics(|metrics| metrics.membership_config.clone());
+        config
+            .membership()
+            .voter_ids()
+            .filter_map(|id| self.links.find(id))
+            .any(|link| {
+                let silence_max = self.timeouts.durable_step(link.status.latency());
+                link.status.delivered_at().is_some_and(|at| at.elapsed() < silence_max)
+            })
+    }
+
+    /// Returns the highest latency to another voter.
+    pub(crate) fn voter_latency(&self) -> Duration {
+        let config = self.with_metrics(|metrics| metrics.membership_config.clone());
+        let latencies = config.membership().voter_ids().map(|id| self.links.latency(id));
+        latencies.max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,337 @@
+//! Decides when this node runs for election, and when it grants a vote to another node.
+//!
+//! openraft has one fixed timeout for elections, vote requests and the leader's lease. It must be long for distant
+//! voters and slow disks, but short for a fast failover. openraft's timers are therefore disabled. It still decides
+//! whether a vote is *safe*, and this module decides whether the vote is *timely*, from measured latencies:
+//!
+//! ```text
+//!  leader is silent ──► lease expires ──► random delay ──► pre-vote ──► openraft's election ──► heartbeats::lead
+//!                                              ▲              │ no quorum       │ no winner
+//!                                              └──────────────┴─────────────────┘
+//! ```
+//!
+//! A pre-vote asks the voters whether they would grant a vote, without raising any term. A node that was partitioned
+//! therefore cannot depose a healthy leader (Raft dissertation, §9.6).
+//!
+//! A random delay alone prevents split votes only if it is much longer than an election, and with 500 ms fsyncs an
+//! election takes seconds. Two more rules keep the delay short. A node that grants a pre-vote postpones its own
+//! campaign, and a node that has just voted refuses pre-votes until that election has had time to finish.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::VoteRequest;
+use protocol::Position;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout, timeout_at};
+use tracing::{debug, warn};
+
+use crate::member::Peer;
+use crate::raft::codec::VoteMessage;
+use crate::raft::log_storage::SavedVote;
+use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
+use crate::raft::proposal::{TypeConfig, log_id};
+use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership};
+
+/// The candidate in a vote that only raises the term. No node has this identity.
+const NO_CANDIDATE: u64 = 0;
+
+/// The range of the random delay doubles with each election that has no winner, up to this many times.
+const BACKOFF_DOUBLINGS_MAX: u32 = 3;
+
+/// A node that is a bad choice as the leader waits for this many election timeouts before it runs for election. It must
+/// run eventually, because it may have the only complete log.
+pub(crate) const RELUCTANT_ELECTION_TIMEOUTS: u32 = 10;
+
+/// The state that this node's campaigns share with its handling of other nodes' pre-votes.
+#[derive(Debug, Default)]
+pub(super) struct CampaignState {
+    is_pre_voting: bool,
+    /// When this node last postponed its campaign in favor of another node.
+    postponed_at: Option<Instant>,
+    /// See [`RaftNode::set_election_delay`].
+    delay: Duration,
+}
+
+/// Runs for election when the leader is silent, and sends heartbeats after winning. Returns when Raft stops.
+pub(crate) async fn run_timer(node: Arc<RaftNode>) {
+    let mut changes = node.raft().server_metrics();
+    loop {
+        let result = match node.with_metrics(membership::is_elected) {
+            true => heartbeats::lead(&node, &mut changes).await,
+            false => ElectionTimer::new(&node).run(&mut changes).await,
+        };
+        if result.is_err() {
+            return;
+        }
+    }
+}
+
+/// The state of the timer while this node is not the leader.
+struct ElectionTimer<'a> {
+    node: &'a Arc<RaftNode>,
+    /// When this node started, or stopped being the leader.
+    started_at: Instant,
+    /// When the last campaign ended.
+    campaigned_at: Instant,
+    /// Number of elections that this node has started since its last contact with a leader.
+    elections: u32,
+    /// Selects the random delay before the next campaign.
+    random: u64,
+    identity_check: Option<JoinHandle<()>>,
+}
+
+impl<'a> ElectionTimer<'a> {
+    fn new(node: &'a Arc<RaftNode>) -> Self {
+        Self {
+            node,
+            started_at: Instant::now(),
+            campaigned_at: Instant::now(),
+            elections: 0,
+            random: node.random.next(),
+            identity_check: None,
+        }
+    }
+
+    /// Returns once this node is the leader.
+    async fn run(&mut self, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
+        while !self.node.with_metrics(membership::is_elected) {
+            let delay = match self.node.with_metrics(may_run_for_election) {
+                true => self.time_until_next_step(),
+                false => Duration::MAX,
+            };
+            if delay.is_zero() {
+                self.campaign().await?;
+            } else if let Ok(Err(_)) = timeout(delay, changes.changed()).await {
+                return Err(RaftStopped);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns how long to sleep, or zero if a campaign is due.
+    fn time_until_next_step(&mut self) -> Duration {
+        let (node, now) = (self.node, Instant::now());
+        let contact = node.last_leader_contact();
+        if contact.at > Some(self.campaigned_at) {
+            self.elections = 0;
+        }
+        let latency = node.voter_latency();
+        let (postponed_at, mut reluctance) = {
+            let campaign = node.campaign.lock();
+            (campaign.postponed_at, campaign.delay)
+        };
+        let blocked_until = [
+            node.lease_end(),
+            node.election_end(),
+            postponed_at.map(|at| at + node.timeouts.lease(latency)),
+        ];
+        let blocked_until = blocked_until
+            .into_iter()
+            .flatten()
+            .fold(self.campaigned_at, Instant::max);
+        if now < blocked_until {
+            return blocked_until - now;
+        }
+        // If another process uses this node's identity, the check normally stops this process during the delay.
+        if self.identity_check.as_ref().is_none_or(JoinHandle::is_finished) {
+            self.identity_check = Some(tokio::spawn(node.clone().stop_if_identity_in_use()));
+        }
+        if node
+            .pending_transfer
+            .lock()
+            .is_some_and(|transfer| transfer.term > contact.term)
+        {
+            // This node tried to give up leadership, and no other node has taken over yet.
+            reluctance = reluctance.max(RELUCTANT_ELECTION_TIMEOUTS * node.timeouts.election);
+        }
+        let spread = match self.elections {
+            0 => node.timeouts.election / 2,
+            failed => (node.timeouts.election / 2 + latency) * (1 << failed.min(BACKOFF_DOUBLINGS_MAX)),
+        };
+        let due = blocked_until + node.timeouts.election / 2 + spread * u32::from(self.random as u8) / 256;
+        let leaderless_since = contact.at.map_or(self.started_at, |at| at.max(self.started_at));
+        due.max(leaderless_since + reluctance).saturating_duration_since(now)
+    }
+
+    /// Holds a pre-vote, and starts an election if a quorum grants it. Does not wait for the result of the election.
+    async fn campaign(&mut self) -> Result<(), RaftStopped> {
+        let (node, started_at) = (self.node, Instant::now());
+        node.campaign.lock().is_pre_voting = true;
+        let voter_term = node.hold_pre_vote().await;
+        let is_postponed = {
+            let mut campaign = node.campaign.lock();
+            campaign.is_pre_voting = false;
+            campaign.postponed_at.take_if(|at| *at < started_at);
+            campaign.postponed_at.is_some()
+        };
+        (self.campaigned_at, self.random) = (Instant::now(), node.random.next());
+        let is_superseded = is_postponed || node.has_live_leader() || node.is_election_running();
+        let Some(voter_term) = voter_term.filter(|_| !is_superseded) else {
+            return Ok(());
+        };
+        if voter_term > node.with_metrics(|metrics| metrics.current_term) {
+            // Catch up first, because the voters would reject a term that they have already passed.
+            node.abstain(voter_term).await?;
+        }
+        self.elections += 1;
+        if self.elections > 2 {
+            warn!(
+                elections = self.elections - 1,
+                hint = "if the network or the disks are slow, raise -raft-heartbeat-timeout on all nodes",
+                "no leader was elected; starting another election"
+            );
+        }
+        Ok(node.raft().trigger().elect(false).await?)
+    }
+}
+
+/// Returns whether this node is a voter. A voter whose removal is not committed yet may be needed to commit it.
+fn may_run_for_election(metrics: &RaftMetrics) -> bool {
+    let configs = [&metrics.membership_config, &metrics.committed_membership_config];
+    let mut voter_sets = configs
+        .into_iter()
+        .flat_map(|config| config.membership().get_joint_config());
+    voter_sets.any(|voters| voters.contains(&metrics.id))
+}
+
+impl RaftNode {
+    /// Makes this node wait until the leader has been silent for `delay` before it runs for election, so that a better
+    /// candidate can win first.
+    pub(crate) fn set_election_delay(&self, delay: Duration) {
+        self.campaign.lock().delay = delay;
+    }
+
+    /// Returns when the lease of the last known leader expires, unless this node has since moved to a later term.
+    fn lease_end(&self) -> Option<Instant> {
+        let contact = self.last_leader_contact();
+        let at = contact.at.filter(|_| contact.term >= self.highest_term())?;
+        Some(at + self.timeouts.lease(self.links.latency(contact.leader)))
+    }
+
+    /// Returns whether this node is the leader, or its leader's lease is valid.
+    fn has_live_leader(&self) -> bool {
+        self.with_metrics(|metrics| self.is_elected(metrics)) || self.lease_end() > Some(Instant::now())
+    }
+
+    /// Returns when the election in which this node last voted should be over. The other nodes need up to three more
+    /// fsyncs, which are assumed to take as long as the fsync of this node's vote.
+    fn election_end(&self) -> Option<Instant> {
+        let saved = self.storage.last_vote()?;
+        let Some(flushed_at) = saved.flushed_at else {
+            return Some(Instant::now() + self.timeouts.election);
+        };
+        if saved.vote.committed || saved.vote.node == NO_CANDIDATE {
+            return None;
+        }
+        let fsyncs = (3 * (flushed_at - saved.started_at)).min(self.timeouts.stall);
+        Some(flushed_at + fsyncs + self.timeouts.lease(2 * self.voter_latency()))
+    }
+
+    /// Returns whether this node has voted in an election that may still produce a leader.
+    pub(super) fn is_election_running(&self) -> bool {
+        let is_recent = |saved: SavedVote| saved.started_at.elapsed() < 2 * self.timeouts.stall;
+        self.storage.last_vote().is_some_and(is_recent) && self.election_end() > Some(Instant::now())
+    }
+
+    /// Asks the voters whether they would elect this node. If a quorum would, returns the highest of their terms.
+    async fn hold_pre_vote(&self) -> Option<u64> {
+        let metrics = self.metrics();
+        let request = ControlRequestKind::PreVote(VoteRequestMessage {
+            vote: Some(VoteMessage {
+                term: metrics.current_term + 1,
+                node: self.id.0,
+                committed: false,
+            }),
+            last_log: self.storage.last_position(),
+            transfer: false,
+        });
+        let ask = |peer: Peer| {
+            let (link, request) = (self.links.link_to(&peer), request.clone());
+            async move { (peer.id.0, link.call(request).await) }
+        };
+        let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
+        // Do not wait long for an unreachable voter, because a voter that has refused may soon change its answer.
+        let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
+        let (mut granted, mut term) = (BTreeSet::from([self.id.0]), metrics.current_term);
+        while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
+            match timeout_at(deadline, responses.next()).await.ok()?? {
+                (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
+                    self.check_term(response.vote.as_ref()).ok()?;
+                    granted.insert(voter);
+                    term = term.max(response.vote.map_or(0, |vote| vote.term));
+                }
+                (_, Ok(_)) => {}
+                (voter, Err(error)) => debug!(voter, %error, "pre-vote request failed"),
+            }
+        }
+        Some(term)
+    }
+
+    /// Answers a pre-vote request, without waiting for openraft or the disk.
+    pub(super) fn handle_pre_vote(&self, request: &VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+        let candidate = messages::required_vote(request.vote)?.leader_id.voted_for;
+        let last_log = self.storage.last_position();
+        let is_busy = self.has_live_leader() || self.election_end() > Some(Instant::now());
+        let granted = !is_busy && request.last_log >= last_log;
+        if granted {
+            let contact_at = self.last_leader_contact().at;
+            let mut campaign = self.campaign.lock();
+            // Of two simultaneous campaigns, the one with the longer log or the higher identity continues. Postpone only
+            // once in a row, because the other node may be unable to reach a quorum.
+            let wins_tie = campaign.is_pre_voting && (last_log, self.id.0) > (request.last_log, candidate);
+            if !wins_tie && campaign.postponed_at.is_none_or(|at| Some(at) < contact_at) {
+                campaign.postponed_at = Some(Instant::now());
+            }
+        }
+        let vote = VoteMessage {
+            term: self.highest_term(),
+            node: NO_CANDIDATE,
+            committed: false,
+        };
+        Ok(VoteResponseMessage {
+            vote: Some(vote),
+            granted,
+            last_log,
+        })
+    }
+
+    /// Answers a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
+    pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+        let mut request = VoteRequest::<TypeConfig>::try_from(message)?;
+        if !request.leadership_transfer && self.has_live_leader() {
+            return Ok(VoteResponseMessage {
+                vote: Some(self.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
+                granted: false,
+                last_log: self.storage.last_position(),
+            });
+        }
+        // The flag makes openraft ignore its own lease, which never expires.
+        request.leadership_transfer = true;
+        let term = request.vote.leader_id.term;
+        let response = self.raft().vote(request).await.map_err(io::Error::other)?;
+        if response.vote_granted {
+            self.log_check.record_vote(term);
+        }
+        Ok(VoteResponseMessage::from(&response))
+    }
+
+    /// Moves this node to `term` without voting for any node in that term, which makes a leader a follower. Does nothing
+    /// if this node has already reached `term`. This is always safe, because a vote that is not cast elects no one.
+    pub(super) async fn abstain(&self, term: u64) -> Result<(), RaftStopped> {
+        let vote = VoteMessage {
+            term,
+            node: NO_CANDIDATE,
+            committed: false,
+        };
+        // Claim a log that is newer than any log from an earlier term.
+        let mut request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
+        request.leadership_transfer = true;
+        self.raft().vote(request).await.map(drop).map_err(|_| RaftStopped)
+    }
+}

@@ -1,0 +1,190 @@
+//! The leader's timer: sends heartbeats, and steps down when the leader can no longer lead.
+//!
+//! openraft sends a follower its next heartbeat only after the previous one was answered, the follower answers only
+//! after its pending fsync, and openraft sends nothing while it waits for an fsync of its own. On slow disks, heartbeats
+//! can therefore be seconds apart. This module fills each gap with *keepalives*, which bypass openraft at both ends.
+//! A keepalive postpones elections and shows that the follower is alive. It never commits an entry or confirms a read.
+//!
+//! An openraft leader never steps down by itself. Here it does if it has lost its quorum, if a leadership transfer makes
+//! no progress, or if it was removed from the cluster. It then stops sending requests, so that the nodes that it can
+//! still reach no longer appear fresh or ready. See the Raft dissertation, §6.2.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::{Instant, timeout};
+use tracing::{info, warn};
+
+use crate::raft::messages::KeepaliveRequest;
+use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, membership};
+
+/// A leadership transfer that this node has started. openraft accepts no more writes in that term.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PendingTransfer {
+    pub term: u64,
+    pub successor: u64,
+    /// When the transfer started, or when the successor's match index last advanced.
+    pub progress_at: Instant,
+    pub match_index: Option<u64>,
+}
+
+/// Why a leader steps down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum StepDownReason {
+    QuorumLost,
+    TransferStalled,
+    Removed,
+}
+
+/// The state of the timer during one term.
+struct LeaderTimer<'a> {
+    node: &'a RaftNode,
+    term: u64,
+    /// When this node became the leader, or when its process resumed after a pause. Silence before that does not count.
+    listening_since: Instant,
+    ticked_at: Instant,
+    /// When this node first saw that it is no longer a member.
+    removed_at: Option<Instant>,
+}
+
+/// Sends heartbeats until this node is no longer the leader of its current term.
+pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
+    let mut timer = LeaderTimer {
+        node,
+        term: node.with_metrics(|metrics| metrics.current_term),
+        listening_since: Instant::now(),
+        ticked_at: Instant::now(),
+        removed_at: None,
+    };
+    loop {
+        let metrics = node.metrics();
+        if !membership::is_elected(&metrics) || metrics.current_term != timer.term {
+            return Ok(());
+        }
+        if let Some(reason) = timer.find_step_down_reason(&metrics).await? {
+            log_step_down(reason, timer.term);
+            node.ended_term.fetch_max(timer.term, Ordering::Relaxed);
+        }
+        if !node.is_elected(&metrics) {
+            // Raft has no message for stepping down, but a vote in a later term has that effect.
+            node.abstain(timer.term + 1).await?;
+            let has_moved_on = |metrics: &RaftMetrics| (metrics.current_term > timer.term).then_some(());
+            return node.wait_for_metrics(has_moved_on).await.ok_or(RaftStopped);
+        }
+        let delay = match timer.send_heartbeats(&metrics).await? {
+            0 => Duration::MAX,
+            _ => node.timeouts.heartbeat_interval,
+        };
+        if let Ok(Err(_)) = timeout(delay, changes.changed()).await {
+            return Err(RaftStopped);
+        }
+    }
+}
+
+impl LeaderTimer<'_> {
+    /// Sends a heartbeat or a keepalive to every other member, and returns the number of those members.
+    async fn send_heartbeats(&self, metrics: &RaftMetrics) -> Result<usize, RaftStopped> {
+        let keepalive = KeepaliveRequest {
+            term: self.term,
+            committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
+        };
+        let mut followers = 0;
+        let members = metrics.membership_config.membership().nodes();
+        for (id, _) in members.filter(|(id, _)| **id != metrics.id) {
+            followers += 1;
+            if let Some(link) = self.node.links.find(*id) {
+                link.send_keepalive_if_due(keepalive);
+            }
+        }
+        if followers > 0 {
+            self.node.raft().trigger().heartbeat().await?;
+        }
+        Ok(followers)
+    }
+
+    async fn find_step_down_reason(&mut self, metrics: &RaftMetrics) -> Result<Option<StepDownReason>, RaftStopped> {
+        if self.has_lost_quorum(metrics) {
+            return Ok(Some(StepDownReason::QuorumLost));
+        }
+        if self.is_transfer_stalled(metrics) {
+            return Ok(Some(StepDownReason::TransferStalled));
+        }
+        if !membership::is_removed(metrics) || metrics.membership_config != metrics.committed_membership_config {
+            return Ok(None);
+        }
+        // A removed leader hands over to a voter that has the entry that removed it. It receives no vote request, so it
+        // steps down by itself, after the followers have had time to learn that the entry is committed.
+        if self.removed_at.is_none() {
+            self.removed_at = Some(Instant::now());
+            let voters = metrics.membership_config.membership().voter_ids();
+            let is_reachable = |id: &u64| self.node.links.is_reachable(*id);
+            if let Some(successor) = voters.max_by_key(|id| (is_reachable(id), membership::match_index(metrics, *id))) {
+                self.node.progress.is_transfer_manual.store(false, Ordering::Relaxed);
+                self.node.raft().trigger().transfer_leader(successor).await?;
+            }
+        }
+        let delay = self.node.timeouts.heartbeat_interval;
+        let is_due = self.removed_at.is_some_and(|at| at.elapsed() >= delay);
+        Ok(is_due.then_some(StepDownReason::Removed))
+    }
+
+    /// Publishes when the contact with a quorum expires, and returns whether it has expired.
+    fn has_lost_quorum(&mut self, metrics: &RaftMetrics) -> bool {
+        let (now, timeouts) = (Instant::now(), &self.node.timeouts);
+        let was_paused = now > self.ticked_at + timeouts.heartbeat_interval + timeouts.election;
+        self.ticked_at = now;
+        if was_paused {
+            // The responses may be waiting in a socket. They may also be old, so they must not extend the contact yet.
+            self.listening_since = now;
+            return false;
+        }
+        let contact_until = |earliest: Option<Instant>| {
+            membership::quorum_value(metrics, |id| {
+                let link = self.node.links.find(id);
+                let acknowledged_at = match &link {
+                    _ if id == metrics.id => Some(now),
+                    Some(link) => link.status.acknowledged_at(self.term),
+                    None => None,
+                };
+                let latency = link.map_or(Duration::ZERO, |link| link.status.latency());
+                Some(acknowledged_at.max(earliest)? + timeouts.silence(latency))
+            })
+        };
+        let until = contact_until(None).flatten();
+        self.node.leader_contact.lock().quorum_until = until.map(|until| (self.term, until));
+        until < Some(now) && contact_until(Some(self.listening_since)).flatten() < Some(now)
+    }
+
+    /// Returns whether a leadership transfer was started, but the successor is neither catching up nor taking over.
+    fn is_transfer_stalled(&self, metrics: &RaftMetrics) -> bool {
+        let mut transfer = self.node.pending_transfer.lock();
+        let Some(transfer) = transfer.as_mut().filter(|transfer| transfer.term == self.term) else {
+            return false;
+        };
+        let match_index = membership::match_index(metrics, transfer.successor);
+        if match_index > transfer.match_index {
+            (transfer.match_index, transfer.progress_at) = (match_index, Instant::now());
+        }
+        let link = self.node.links.find(transfer.successor);
+        let delivered_at = link.and_then(|link| link.status.delivered_at());
+        let progress_at = delivered_at.map_or(transfer.progress_at, |at| at.max(transfer.progress_at));
+        let latency = self.node.links.latency(transfer.successor);
+        progress_at.elapsed() > self.node.timeouts.durable_step(latency)
+    }
+}
+
+fn log_step_down(reason: StepDownReason, term: u64) {
+    match reason {
+        StepDownReason::QuorumLost => warn!(
+            term,
+            hint = "if the other voters are running and the network is slow, raise -raft-heartbeat-timeout",
+            "stepping down because a quorum of voters is not responding"
+        ),
+        StepDownReason::TransferStalled => warn!(
+            term,
+            "stepping down because the leadership transfer makes no progress; the other voters will hold an election"
+        ),
+        StepDownReason::Removed => info!(term, "stepping down because this node was removed from the cluster"),
+    }
+}

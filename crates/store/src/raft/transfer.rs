@@ -1,0 +1,142 @@
+//! Transfers leadership to another voter (Raft dissertation, §3.10).
+//!
+//! The leader stops accepting writes and names its successor. As soon as the successor has fsynced the whole log, it
+//! starts an election in which the voters ignore the leader's lease. If the successor makes no progress, the leader
+//! steps down instead ([`crate::raft::heartbeats`]).
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tracing::info;
+
+use crate::error::Error;
+use crate::member::NodeId;
+use crate::raft::heartbeats::PendingTransfer;
+use crate::raft::membership::{PROMOTION_LAG_MAX, describe_member, match_index};
+use crate::raft::{RaftMetrics, RaftNode};
+
+/// Who requested a leadership transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransferOrigin {
+    /// An operator. The successor keeps leadership even if another voter has a higher priority.
+    Manual,
+    /// The leader itself, e.g. because its disk is full or it is shutting down.
+    Automatic,
+}
+
+impl RaftNode {
+    /// Transfers leadership. See [`crate::node::Node::transfer_leadership`].
+    pub(crate) async fn transfer_leadership(
+        &self,
+        target: Option<&str>,
+        origin: TransferOrigin,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        match tokio::time::timeout(timeout, self.transfer_until_successor_is_elected(target, origin)).await {
+            Ok(done) => done,
+            Err(_) => Err(Error::Membership(format!(
+                "no node took over leadership within {timeout:?}; the transfer may still complete"
+            ))),
+        }
+    }
+
+    /// Starts a transfer, and starts another one whenever this node is reelected instead.
+    async fn transfer_until_successor_is_elected(
+        &self,
+        target: Option<&str>,
+        origin: TransferOrigin,
+    ) -> Result<(), Error> {
+        let stopped = || Error::Stopped("consensus has stopped".to_owned());
+        loop {
+            let metrics = self.leader_metrics()?;
+            let (term, successor) = (metrics.current_term, self.choose_successor(&metrics, target)?);
+            info!(to = describe_member(&metrics, successor), "transferring leadership");
+            let is_manual = origin == TransferOrigin::Manual;
+            self.progress.is_transfer_manual.store(is_manual, Ordering::Relaxed);
+            *self.pending_transfer.lock() = Some(PendingTransfer {
+                term,
+                successor,
+                progress_at: Instant::now(),
+                match_index: match_index(&metrics, successor),
+            });
+            let requested = self.raft().trigger().transfer_leader(successor).await;
+            requested.map_err(|_| stopped())?;
+            let decided = self.wait_for_metrics(|now| self.find_leader(now).filter(|_| now.current_term > term));
+            let leader = decided.await.ok_or_else(stopped)?;
+            if leader == successor || (target.is_none() && leader != self.id().0) {
+                return Ok(());
+            }
+            if leader != self.id().0 {
+                return Err(Error::Membership(
+                    "a different node was elected instead of the requested target; send the request to the new leader"
+                        .to_owned(),
+                ));
+            }
+        }
+    }
+
+    /// Chooses the next leader: the voter named `target`, or by default the best voter that is not in quarantine.
+    fn choose_successor(&self, metrics: &RaftMetrics, target: Option<&str>) -> Result<u64, Error> {
+        if let Some(name) = target {
+            return self.check_successor(metrics, name);
+        }
+        let health = &self.progress.health;
+        let rank = |id: &u64| {
+            let (fitness, matched) = (health.peer_fitness(NodeId(*id)), match_index(metrics, *id));
+            (
+                self.links.is_reachable(*id),
+                !health.has_blocked_entry(NodeId(*id)),
+                matched.map(|index| index + PROMOTION_LAG_MAX) >= metrics.last_log_index,
+                fitness.map(|fitness| (fitness.is_healthy, fitness.priority)),
+                matched,
+            )
+        };
+        let voters = metrics.membership_config.membership().voter_ids();
+        let candidates = voters.filter(|id| *id != self.id().0 && !health.is_in_quarantine(NodeId(*id)));
+        candidates.max_by_key(rank).ok_or(Error::NoPeer)
+    }
+
+    /// Returns the identity of the member `name`, if that member can take over leadership.
+    fn check_successor(&self, metrics: &RaftMetrics, name: &str) -> Result<u64, Error> {
+        let (membership, health) = (metrics.membership_config.membership(), &self.progress.health);
+        let found = membership.nodes().find(|(_, record)| record.name == name);
+        let id = *found.ok_or(Error::UnknownNode)?.0;
+        if id == self.id().0 {
+            return Err(Error::AlreadyLeader);
+        }
+        if !membership.voter_ids().any(|voter| voter == id) {
+            return Err(Error::Membership(format!(
+                "node {name} is not a voter, so it cannot become the leader"
+            )));
+        }
+        let problem = if health.is_in_quarantine(NodeId(id)) {
+            "is in quarantine"
+        } else if health.has_blocked_entry(NodeId(id)) && self.progress.apply_wait.blocked_index().is_none() {
+            "is blocked by a log entry that it cannot apply"
+        } else if !self.links.is_reachable(id) {
+            // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next
+            // election.
+            "has not responded recently"
+        } else {
+            return Ok(id);
+        };
+        Err(Error::Membership(format!(
+            "node {name} {problem}; choose another node or omit the target"
+        )))
+    }
+
+    /// Returns whether this node has started to transfer leadership in `term`.
+    pub(crate) fn is_transferring_leadership(&self, term: u64) -> bool {
+        self.pending_transfer
+            .lock()
+            .is_some_and(|transfer| transfer.term == term)
+    }
+
+    /// Returns whether an operator has transferred leadership, and no other node has been the leader since. If this node
+    /// is the leader, it is then the result of that transfer.
+    pub(crate) fn follows_manual_transfer(&self) -> bool {
+        let term = self.manually_ended_term.load(Ordering::Relaxed);
+        term > 0 && self.last_leader_contact().term <= term
+    }
+}

@@ -1,0 +1,177 @@
+//! Tests elections and quorum loss on slow networks and disks, with the default timeouts.
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
+
+use std::time::Duration;
+
+use protocol::request::ReadLevel;
+use store::environment::Runner;
+use store::member::Role;
+use store::node::ReadRequest;
+use store::node::status::StallCause;
+use store::{Error, Node};
+use tempfile::TempDir;
+use tokio::time::Instant;
+
+use crate::conditions::wait;
+use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open_with_runner, query, read_ids, wait_for};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn set_latencies(cluster: &Cluster, round_trip_ms: u64, fsync_ms: u64) {
+    let mut conditions = cluster.network.conditions.lock();
+    conditions.round_trip = Duration::from_millis(round_trip_ms);
+    conditions.fsync_time = Duration::from_millis(fsync_ms);
+}
+
+/// Separates `nodes` from all other nodes. An empty list heals the partition.
+fn partition(cluster: &Cluster, nodes: &[&Node]) {
+    cluster.network.conditions.lock().partitioned = nodes.iter().map(|node| node.peer().name.clone()).collect();
+}
+
+/// Adds a read replica named `r`, and waits until it is ready.
+async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
+    let replica = replica.await.unwrap();
+    leader.add_member(replica.peer().clone(), false).await.unwrap();
+    replica.wait_ready(TIMEOUT).await.unwrap();
+    (replica, dir)
+}
+
+/// Cuts off the leader, and returns the time until another node has acknowledged a write.
+async fn measure_failover(cluster: &Cluster) -> Duration {
+    let (old, started) = (cluster.leader().await, Instant::now());
+    partition(cluster, &[&old]);
+    let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
+    let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
+    execute_ok(new, &["INSERT INTO t DEFAULT VALUES"]).await;
+    started.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn failover_takes_a_second_plus_six_commits() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    // A long log makes the new leader search for the end of each follower's log.
+    for _ in 0..300 {
+        leader
+            .confirm_read(ReadRequest::new(ReadLevel::Strong, TIMEOUT))
+            .await
+            .unwrap();
+    }
+    for (round_trip_ms, fsync_ms) in [(0, 0), (200, 0), (0, 250), (300, 500)] {
+        set_latencies(&cluster, round_trip_ms, fsync_ms);
+        let mut times = Vec::new();
+        for _ in 0..3 {
+            partition(&cluster, &[]);
+            wait(15 * SECOND).await;
+            times.push(measure_failover(&cluster).await);
+        }
+        times.sort();
+        let target = SECOND + 6 * Duration::from_millis(round_trip_ms + fsync_ms);
+        assert!(
+            times[1] <= target,
+            "{round_trip_ms} ms apart, fsync {fsync_ms} ms: {times:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    let term = leader.status().term;
+    set_latencies(&cluster, 300, 500);
+    for count in 1..=10 {
+        execute(&leader, &["INSERT INTO t DEFAULT VALUES"]).await.unwrap();
+        // openraft sends no heartbeats while it purges the log.
+        leader.take_snapshot(Some(1)).await.unwrap();
+        let rows = query(&follower, "SELECT count(*) FROM t", ReadLevel::Linearizable).await;
+        assert_eq!(rows.unwrap(), [count.to_string()]);
+    }
+    assert!(leader.is_active_leader() && leader.status().term == term);
+    assert_eq!(leader.status().stalls, []);
+    leader
+        .transfer_leadership(Some(&follower.peer().name), 10 * SECOND)
+        .await
+        .unwrap();
+    assert_eq!(follower.status().term, term + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn higher_election_timeout_is_enough_beyond_the_supported_range() {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], |config| {
+        (config.election_timeout, config.heartbeat_interval) = (8 * SECOND, 2 * SECOND);
+    });
+    let cluster = cluster.await;
+    execute_ok(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    set_latencies(&cluster, 3_000, 4_000);
+    wait(60 * SECOND).await;
+    measure_failover(&cluster).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn distant_replica_is_not_reaped() {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], |config| {
+        config.reap_timeouts.replica = 8 * SECOND
+    });
+    let cluster = cluster.await;
+    let leader = cluster.leader().await;
+    wait(20 * SECOND).await;
+    set_latencies(&cluster, 1_000, 0);
+    let (replica, _dir) = add_replica(&cluster, &leader).await;
+    wait(30 * SECOND).await;
+    assert_eq!(leader.members().len(), 2);
+    query(&replica, "SELECT 1", ReadLevel::Linearizable).await.unwrap();
+    partition(&cluster, &[&replica]);
+    wait_for("a removal", || (leader.members().len() == 1).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    let (replica, _dir) = add_replica(&cluster, &leader).await;
+    let fresh_read = ReadRequest {
+        freshness: Some(SECOND),
+        ..ReadRequest::new(ReadLevel::None, TIMEOUT)
+    };
+    replica.confirm_read(fresh_read).await.unwrap();
+    partition(&cluster, &[&leader, &replica]);
+    wait(4 * SECOND).await;
+    for node in [&leader, &replica] {
+        let status = node.status();
+        assert_eq!(
+            (status.role, status.leader, status.ready),
+            (Role::Follower, None, false)
+        );
+        assert!(matches!(node.confirm_read(fresh_read).await, Err(Error::StaleRead)));
+    }
+    wait(10 * SECOND).await;
+    let causes: Vec<_> = leader.status().stalls.iter().map(|stall| stall.cause).collect();
+    assert_eq!(causes, [StallCause::Unreachable; 2]);
+
+    let successor = cluster.leader().await;
+    let term = successor.status().term;
+    partition(&cluster, &[]);
+    wait_for("readiness", || (leader.is_ready() && replica.is_ready()).then_some(())).await;
+    assert_eq!(successor.status().term, term, "the old leader caused an election");
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
+    let cluster = Cluster::form_inline(&["a", "b"]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    partition(&cluster, &[&leader]);
+    let writer = leader.clone();
+    let write = tokio::spawn(async move { execute(&writer, &["INSERT INTO t VALUES(1)"]).await });
+    wait(20 * SECOND).await;
+    assert!(!leader.is_leader());
+    partition(&cluster, &[]);
+    let index = write.await.unwrap().expect("committed in the next term").index;
+    cluster.assert_converged(index).await;
+    assert_eq!(read_ids(&follower).await, [1]);
+}

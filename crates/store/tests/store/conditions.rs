@@ -1,0 +1,111 @@
+//! Slow networks and disks for clusters that run in virtual time. The conditions can change at any moment, and also
+//! affect open connections.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use store::environment::{Duplex, QUEUED_FRAMES_MAX};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout};
+
+/// Number of round trips that it takes to open a connection with TLS.
+const HANDSHAKE_ROUND_TRIPS: u32 = 5;
+
+/// The time after which a connection attempt across a partition fails.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The largest frame that fits in one packet.
+const SMALL_FRAME_BYTES_MAX: usize = 1_400;
+
+/// The state of the network and the disks. Nodes are identified by name.
+#[derive(Default)]
+pub struct Conditions {
+    pub round_trip: Duration,
+    pub fsync_time: Duration,
+    /// The nodes on one side of a partition.
+    pub partitioned: BTreeSet<String>,
+    /// The nodes whose large frames never arrive, as with a wrong MTU.
+    pub losing_large_frames: BTreeSet<String>,
+    /// The nodes whose fsyncs do not return, and until when.
+    pub hung_disks: BTreeMap<String, Instant>,
+}
+
+impl Conditions {
+    /// Returns the duration of an fsync that the node `name` starts now.
+    pub fn flush_delay(&self, name: &str) -> Duration {
+        let hang = self
+            .hung_disks
+            .get(name)
+            .map(|until| until.duration_since(Instant::now()));
+        hang.unwrap_or_default() + self.fsync_time.max(Duration::from_millis(1))
+    }
+
+    fn delivers(&self, [from, to]: &[String; 2], bytes: usize) -> bool {
+        let is_lost = bytes > SMALL_FRAME_BYTES_MAX && self.losing_large_frames.contains(from);
+        !is_lost && self.partitioned.contains(from) == self.partitioned.contains(to)
+    }
+}
+
+/// Lets `duration` of virtual time pass.
+pub async fn wait(duration: Duration) {
+    if !duration.is_zero() {
+        let _ = timeout(duration, std::future::pending::<()>()).await;
+    }
+}
+
+/// Completes a connection from the first of `names` to the second. Returns a stream that forwards its frames to and
+/// from `direct` under the `conditions`.
+pub async fn relay_frames(
+    conditions: Arc<Mutex<Conditions>>,
+    names: [String; 2],
+    direct: Duplex,
+) -> io::Result<Duplex> {
+    let round_trip = conditions.lock().round_trip;
+    wait(HANDSHAKE_ROUND_TRIPS * round_trip).await;
+    if !conditions.lock().delivers(&names, 0) {
+        wait(CONNECT_TIMEOUT).await;
+        return Err(io::ErrorKind::TimedOut.into());
+    }
+    let ((tx, outgoing), (incoming, rx)) = (mpsc::channel(QUEUED_FRAMES_MAX), mpsc::channel(QUEUED_FRAMES_MAX));
+    let [from, to] = names.clone();
+    tokio::spawn(forward(conditions.clone(), names, outgoing, direct.tx));
+    tokio::spawn(forward(conditions, [to, from], direct.rx, incoming));
+    Ok(Duplex::new(tx, rx))
+}
+
+/// Forwards one direction of a stream. As in TCP, a lost frame blocks all later frames.
+async fn forward(
+    conditions: Arc<Mutex<Conditions>>,
+    names: [String; 2],
+    mut from: mpsc::Receiver<Bytes>,
+    to: mpsc::Sender<Bytes>,
+) {
+    let (send_later, mut in_flight) = mpsc::channel(QUEUED_FRAMES_MAX);
+    let (conditions, names, to) = (&conditions, &names, &to);
+    let send = async move {
+        let mut is_blocked = false;
+        while let Some(frame) = from.recv().await {
+            is_blocked |= !conditions.lock().delivers(names, frame.len());
+            let due = Instant::now() + conditions.lock().round_trip / 2;
+            if !is_blocked && send_later.send((due, frame)).await.is_err() {
+                return;
+            }
+        }
+    };
+    let deliver = async move {
+        while let Some((due, frame)) = in_flight.recv().await {
+            wait(due.duration_since(Instant::now())).await;
+            if to.send(frame).await.is_err() {
+                return;
+            }
+        }
+    };
+    tokio::select! {
+        _ = async { tokio::join!(send, deliver) } => {}
+        () = to.closed() => {}
+    }
+}

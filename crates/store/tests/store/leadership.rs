@@ -1,0 +1,196 @@
+//! Tests that a leader gives way to a better voter, and that leadership does not bounce.
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
+
+use std::time::Duration;
+
+use store::config::Config;
+use store::environment::Runner;
+use store::node::status::StallCause;
+use store::{Error, Node};
+use tokio::time::Instant;
+
+use crate::conditions::wait;
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, open_with_runner, read_ids, wait_for};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Forms a cluster with a table `t`, in which `a` is the leader.
+async fn form_cluster(change: impl Fn(&mut Config)) -> Cluster {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], change).await;
+    assert_eq!(leader_name(&cluster).await, "a");
+    execute_ok(&cluster.nodes[0], &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]).await;
+    cluster
+}
+
+async fn leader_name(cluster: &Cluster) -> String {
+    cluster.leader().await.peer().name.clone()
+}
+
+/// Starts a write whose log entry does not fit in one packet.
+fn start_large_write(node: &Node) {
+    let (node, insert) = (
+        node.clone(),
+        format!("INSERT INTO t(v) VALUES('{}')", "x".repeat(5_000)),
+    );
+    tokio::spawn(async move { execute(&node, &[&insert]).await });
+}
+
+fn hang_disks(cluster: &Cluster, names: &[&str], duration: Duration) {
+    let hung = names.iter().map(|name| ((*name).to_owned(), Instant::now() + duration));
+    cluster.network.conditions.lock().hung_disks = hung.collect();
+}
+
+fn stalls(node: &Node) -> Vec<(String, StallCause)> {
+    let stalls = node.status().stalls.into_iter();
+    stalls.map(|stall| (stall.node, stall.cause)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
+    let cluster = form_cluster(|_| {}).await;
+    let old = &cluster.nodes[0];
+    hang_disks(&cluster, &["a"], 100 * SECOND);
+    execute_ok(old, &["INSERT INTO t VALUES(1, 0)"]).await;
+    // The purge blocks openraft until the disk recovers.
+    old.take_snapshot(Some(0)).await.unwrap();
+    wait(20 * SECOND).await;
+    let new = cluster.leader().await;
+    assert_ne!(new.peer(), old.peer());
+    let index = execute_ok(&new, &["INSERT INTO t VALUES(2, 0)"]).await.index;
+    assert_eq!(
+        old.leader().as_ref(),
+        Some(new.peer()),
+        "the old leader cannot forward requests"
+    );
+    for node in [old, &new] {
+        assert_eq!(stalls(node), [("a".to_owned(), StallCause::SlowFsync)]);
+    }
+    cluster.assert_converged(index).await;
+    wait_for("the end of the stall", || stalls(&new).is_empty().then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_stays_if_all_disks_hang() {
+    let cluster = form_cluster(|_| {}).await;
+    let (leader, term) = (&cluster.nodes[0], cluster.nodes[0].status().term);
+    hang_disks(&cluster, &["a", "b", "c"], 60 * SECOND);
+    execute_ok(leader, &["INSERT INTO t VALUES(1, 0)"]).await;
+    assert_eq!(stalls(leader).len(), 3);
+    wait(30 * SECOND).await;
+    assert!(leader.is_active_leader() && leader.status().term == term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_cannot_replicate_steps_down() {
+    let cluster = form_cluster(|_| {}).await;
+    cluster.network.conditions.lock().losing_large_frames = ["a".to_owned()].into();
+    start_large_write(&cluster.nodes[0]);
+    wait(11 * SECOND).await;
+    let stuck = ["b", "c"].map(|name| (name.to_owned(), StallCause::Replication));
+    assert_eq!(stalls(&cluster.nodes[0]), stuck);
+    wait(5 * SECOND).await;
+    let new = cluster.leader().await;
+    assert_ne!(new.peer().name, "a");
+    let index = execute_ok(&new, &["INSERT INTO t VALUES(7, 0)"]).await.index;
+    cluster.assert_converged(index).await;
+    assert_eq!(read_ids(&new).await, [7]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn leadership_does_not_bounce_if_no_voter_can_replicate() {
+    let cluster = form_cluster(|_| {}).await;
+    cluster.network.conditions.lock().losing_large_frames = ["a", "b", "c"].map(str::to_owned).into();
+    let mut terms = Vec::new();
+    for _ in 0..10 {
+        let leader = cluster.leader().await;
+        terms.push(leader.status().term);
+        start_large_write(&leader);
+        wait(15 * SECOND).await;
+    }
+    terms.dedup();
+    assert_eq!(terms.len(), 3, "each voter leads once: {terms:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_with_full_disk_gives_way() {
+    let cluster = form_cluster(|config| config.disk_watermark = 0).await;
+    let mut cluster = restart_with(cluster, "b", |config| config.disk_watermark = u64::MAX).await;
+    cluster = restart_with(cluster, "c", |config| config.disk_watermark = u64::MAX).await;
+    let full = cluster.nodes.last().unwrap();
+    cluster.nodes[0].transfer_leadership(Some("c"), TIMEOUT).await.unwrap();
+    wait(6 * SECOND).await;
+    assert_eq!(leader_name(&cluster).await, "a");
+    assert_eq!(stalls(full), [("c".to_owned(), StallCause::DiskFull)]);
+    assert!(full.is_ready());
+}
+
+/// Restarts the follower `name` with a configuration that `change` has modified.
+async fn restart_with(mut cluster: Cluster, name: &str, change: impl Fn(&mut Config)) -> Cluster {
+    let node = cluster
+        .nodes
+        .iter()
+        .find(|node| node.peer().name == name)
+        .unwrap()
+        .clone();
+    let mut config = cluster.stop(&node).await;
+    change(&mut config);
+    let node = open_with_runner(Runner::Inline, config, &cluster.network)
+        .await
+        .unwrap();
+    node.wait_ready(TIMEOUT).await.unwrap();
+    cluster.nodes.push(node);
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_can_be_deleted_below_the_watermark() {
+    let cluster = Cluster::form_inline(&["a"]).await;
+    let grow = "INSERT INTO t(v) VALUES(zeroblob(100000))";
+    let schema = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)";
+    execute_ok(&cluster.nodes[0], &[schema, grow, grow, "CREATE TABLE old(v)"]).await;
+    let cluster = restart_with(cluster, "a", |config| config.disk_watermark = u64::MAX).await;
+    let node = &cluster.nodes[0];
+    for rejected in [grow, "VACUUM"] {
+        let result = execute(node, &[rejected]).await;
+        assert!(matches!(result, Err(Error::DiskFull { .. })), "{rejected}: {result:?}");
+    }
+    // The INSERT fits in the pages that the DELETE has freed.
+    for accepted in ["DELETE FROM t WHERE id = 1", "DROP TABLE old", grow] {
+        execute_ok(node, &[accepted]).await;
+    }
+    assert_eq!(read_ids(node).await, [2, 3]);
+}
+
+fn prefer_c(config: &mut Config) {
+    config.leader_priority = if config.name == "c" { 10 } else { 0 };
+}
+
+#[tokio::test(start_paused = true)]
+async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer() {
+    let cluster = form_cluster(prefer_c).await;
+    wait(55 * SECOND).await;
+    assert_eq!(leader_name(&cluster).await, "a");
+    wait(15 * SECOND).await;
+    assert_eq!(leader_name(&cluster).await, "c");
+
+    cluster.nodes[2].transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
+    wait(70 * SECOND).await;
+    assert_eq!(leader_name(&cluster).await, "b");
+
+    cluster.nodes[1].hand_over_leadership().await.unwrap();
+    assert_eq!(leader_name(&cluster).await, "c");
+    cluster.nodes[2].announce_shutdown();
+    cluster.nodes[2].hand_over_leadership().await.unwrap();
+    wait(70 * SECOND).await;
+    assert_ne!(leader_name(&cluster).await, "c");
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_voter_with_hung_disk_does_not_take_over_by_priority() {
+    let cluster = form_cluster(prefer_c).await;
+    let term = cluster.nodes[0].status().term;
+    wait(SECOND).await;
+    hang_disks(&cluster, &["c"], 200 * SECOND);
+    wait(70 * SECOND).await;
+    assert!(cluster.nodes[0].is_active_leader() && cluster.nodes[0].status().term == term);
+}
