@@ -21,19 +21,21 @@ pub struct MachineClock {
     /// No fsync completes before this time, in virtual microseconds since the start of the run.
     stalled_until_us: AtomicU64,
     sync_slowdown: AtomicU32,
+    sync_time: Duration,
     apply_time: Duration,
 }
 
 impl MachineClock {
-    /// Creates a clock that is `error_us` microseconds ahead of the true time. `apply_time` is the machine's simulated
-    /// apply latency.
-    pub fn new(trace: Trace, error_us: i64, apply_time: Duration) -> MachineClock {
+    /// Creates a clock that is `error_us` microseconds ahead of the true time. `sync_time` is added to each fsync of
+    /// the log, and `apply_time` is the machine's simulated apply latency.
+    pub fn new(trace: Trace, error_us: i64, sync_time: Duration, apply_time: Duration) -> MachineClock {
         MachineClock {
             trace,
             error_us: AtomicI64::new(error_us),
             drift_ppm: AtomicI64::new(0),
             stalled_until_us: AtomicU64::new(0),
             sync_slowdown: AtomicU32::new(1),
+            sync_time,
             apply_time,
         }
     }
@@ -85,7 +87,7 @@ impl Clock for MachineClock {
             .load(Ordering::Relaxed)
             .saturating_sub(self.trace.now_us());
         let flush = Duration::from_micros(100 + random % 2_000) * self.sync_slowdown.load(Ordering::Relaxed);
-        Duration::from_micros(stall_us) + flush
+        Duration::from_micros(stall_us) + self.sync_time + flush
     }
 
     fn simulated_apply_delay(&self) -> Duration {

@@ -25,6 +25,7 @@ mod bursts;
 mod client;
 mod clock;
 mod clones;
+mod conditions;
 mod consumer;
 mod corruption;
 mod disk;

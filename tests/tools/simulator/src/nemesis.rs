@@ -61,7 +61,9 @@ impl Nemesis {
     pub async fn run(mut self) {
         while self.world.is_fault_phase() {
             let pause = self.rng.millis(10, self.world.plan.fault_interval_max_ms);
-            self.world.sleep_scaled(pause).await;
+            self.world
+                .sleep_scaled(pause * self.world.plan.conditions.slowness())
+                .await;
             let fault = self.rng.weighted(&self.world.plan.faults);
             self.inject_fault(fault).await;
         }
@@ -108,6 +110,8 @@ impl Nemesis {
             SimFault::StalledLeader => self.stall_leader_apply(),
             SimFault::LeaderRemoval => self.remove_leader().await,
             SimFault::InterruptedRemoval => self.interrupt_removal(machine).await,
+            SimFault::HungDisk => self.hang_leader_disk(),
+            SimFault::LargePacketLoss => self.drop_large_packets(),
         }
     }
 
@@ -498,6 +502,37 @@ impl Nemesis {
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
             world.machines[machine].clock.set_sync_slowdown(1);
+        });
+    }
+
+    /// Blocks the leader's fsyncs for about as long as it takes the leader to notice, or for longer.
+    fn hang_leader_disk(&mut self) {
+        let Some((machine, _)) = self.world.leader() else {
+            return;
+        };
+        self.record_fault("hung disk", machine);
+        self.world.machines[machine]
+            .clock
+            .stall_syncs(self.rng.millis(8_000, 20_000));
+    }
+
+    /// Drops the leader's large packets for about as long as it takes the leader to notice, or for longer.
+    fn drop_large_packets(&mut self) {
+        let Some((machine, _)) = self.world.leader() else {
+            return;
+        };
+        self.record_fault("large packet loss", machine);
+        let (world, pause) = (self.world.clone(), self.rng.millis(8_000, 20_000));
+        tokio::spawn(async move {
+            let set_dropping = |is_dropping| {
+                for other in 0..world.machines.len() {
+                    let network = &world.network;
+                    network.update_route(machine, other, |route| route.drops_large_packets = is_dropping);
+                }
+            };
+            set_dropping(true);
+            tokio::time::sleep(pause).await;
+            set_dropping(false);
         });
     }
 

@@ -9,7 +9,7 @@
 //! breaks after a random timeout and the frames are lost. Killing a process resets its streams immediately, while a
 //! power loss leaves them silent until they time out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -18,6 +18,7 @@ use net::{BoxFuture, Channel, ConnectionError, Dial, Duplex, QUEUED_FRAMES_MAX};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 
+use crate::conditions::{Conditions, pick_share};
 use crate::front::Frontend;
 use crate::process::{CrashKind, SimProcess};
 use crate::release;
@@ -50,6 +51,9 @@ struct NetworkState {
     /// Each machine's process, and its frontend once it is serving requests.
     listeners: BTreeMap<MachineId, Listener>,
     addresses: BTreeMap<String, MachineId>,
+    conditions: Conditions,
+    /// The addresses that each process has looked up, as pairs of the process's name and the address.
+    known_addresses: BTreeSet<(String, String)>,
     links: Vec<Weak<Link>>,
     delivered_frames: u64,
     broken_streams: u64,
@@ -87,6 +91,8 @@ impl Network {
                 .enumerate()
                 .map(|(id, address)| (address, id))
                 .collect(),
+            conditions: Conditions::LAN,
+            known_addresses: BTreeSet::new(),
             links: Vec::new(),
             delivered_frames: 0,
             broken_streams: 0,
@@ -96,6 +102,38 @@ impl Network {
             state: Mutex::new(state),
             changed: watch::Sender::new(0),
         }))
+    }
+
+    /// Applies `conditions` to all routes. The machines below `voters` are the voters.
+    pub fn set_conditions(&self, conditions: Conditions, voters: usize) {
+        let state = &mut *self.state();
+        state.conditions = conditions;
+        for ((from, to), route) in &mut state.routes {
+            let round_trip = match from.max(to) < &voters {
+                true => conditions.voter_round_trip,
+                false => conditions.replica_round_trip,
+            };
+            route.distance = pick_share(round_trip / 2, &mut state.rng);
+            route.bytes_per_second = conditions.bytes_per_second;
+            route.is_lossy = conditions.is_lossy;
+        }
+    }
+
+    /// Applies `change` to all routes.
+    pub fn update_all_routes(&self, change: impl Fn(&mut Route)) {
+        self.state().routes.values_mut().for_each(change);
+        self.0.changed.send_modify(|version| *version += 1);
+    }
+
+    /// Applies `change` to the routes from and to `machine`.
+    pub fn update_all_routes_of(&self, machine: MachineId, change: impl Fn(&mut Route)) {
+        let mut state = self.state();
+        let routes = state
+            .routes
+            .iter_mut()
+            .filter(|((from, to), _)| [*from, *to].contains(&machine));
+        routes.for_each(|(_, route)| change(route));
+        self.0.changed.send_modify(|version| *version += 1);
     }
 
     /// Registers the address of an extra machine, such as the machine that runs processes on cloned data directories.
@@ -206,8 +244,13 @@ impl Network {
     ) -> io::Result<Duplex> {
         let to = self.state().addresses.get(&address).copied();
         let to = to.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such address"))?;
-        let round_trip = self.pick_delay(from, to, 0) + self.pick_delay(to, from, 0);
-        tokio::time::sleep(round_trip).await;
+        let (conditions, lookup) = (self.state().conditions, (process.name.clone(), address));
+        if !self.state().known_addresses.contains(&lookup) {
+            tokio::time::sleep(conditions.lookup_time).await;
+            self.state().known_addresses.insert(lookup);
+        }
+        let round_trip = |_| self.pick_delay(from, to) + self.pick_delay(to, from);
+        tokio::time::sleep((0..conditions.handshake_round_trips).map(round_trip).sum()).await;
         if !process.is_alive() {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
@@ -240,20 +283,24 @@ impl Network {
         let (into_far, far_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (far_tx, back) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (into_near, near_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
-        let processes = [dialer, listener.process];
-        tokio::spawn(Flow::new(self.clone(), link.clone(), (from, to), processes.clone()).run(out, into_far));
-        tokio::spawn(Flow::new(self.clone(), link, (to, from), processes).run(back, into_near));
+        let (near, far) = (Duplex::new(near_tx, near_rx), Duplex::new(far_tx, far_rx));
+        let (processes, progress) = (
+            [dialer, listener.process],
+            [near.delivery.clone(), far.delivery.clone()],
+        );
+        let flow = |route| Flow::new(self.clone(), link.clone(), route, processes.clone(), progress.clone());
+        tokio::spawn(flow((from, to)).run(out, into_far));
+        tokio::spawn(flow((to, from)).run(back, into_near));
         if let Some(front) = listener.front {
-            tokio::spawn(async move { front.accept(channel, Duplex::new(far_tx, far_rx)).await });
+            tokio::spawn(async move { front.accept(channel, far).await });
         }
-        Duplex::new(near_tx, near_rx)
+        near
     }
 
-    /// Picks a random delay for a frame that is `bytes` bytes long.
-    fn pick_delay(&self, from: MachineId, to: MachineId, bytes: usize) -> Duration {
-        let mut state = self.state();
-        let route = state.routes.get(&(from, to)).cloned().unwrap_or_default();
-        route.pick_delay(&mut state.rng, bytes)
+    /// Picks a random delay for a packet.
+    fn pick_delay(&self, from: MachineId, to: MachineId) -> Duration {
+        let route = self.route(from, to);
+        route.pick_delay(&mut self.state().rng)
     }
 
     fn record_delivery(&self, from: MachineId, to: MachineId, channel: Channel, frame: &[u8]) {

@@ -11,6 +11,7 @@ use mutation::Mutation;
 use store::{BuiltIn, LocalExtension};
 
 use crate::bursts::BurstSchedule;
+use crate::conditions::Conditions;
 use crate::network::MachineId;
 use crate::operations::{AdminOperation, OPERATION_WEIGHTS as WEIGHTS_OF_OPERATIONS};
 use crate::rng::SeededRng;
@@ -88,6 +89,10 @@ pub enum SimFault {
     LeaderRemoval,
     /// The leader crashes while it removes a follower, and the follower sends a join request to the next leader.
     InterruptedRemoval,
+    /// The leader's fsyncs do not return for long enough that it gives up leadership.
+    HungDisk,
+    /// The network drops the leader's large packets, as with a wrong MTU, for long enough that it gives up leadership.
+    LargePacketLoss,
 }
 
 /// The base weight of each fault, before the seed adjusts it.
@@ -142,6 +147,10 @@ const INTERRUPTED_REMOVAL_ONE_IN: u64 = 8;
 /// healthy cluster, so its base weight alone can leave 80 seeds without it.
 const DISK_LOSS_ONE_IN: u64 = 4;
 
+/// In the seeds that enable them, about one fault in this many is a [`SimFault::HungDisk`], and as many are a
+/// [`SimFault::LargePacketLoss`].
+const LONG_STALL_ONE_IN: u64 = 12;
+
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SimWorkload {
@@ -168,6 +177,8 @@ pub struct SimPlan {
     pub seed: u64,
     /// The kind of requests that clients send.
     pub workload: SimWorkload,
+    /// The properties of the network and the disks.
+    pub conditions: Conditions,
     /// Duration of the fault phase, which is the part of the run in which clients send requests and faults are
     /// injected.
     pub fault_phase: Duration,
@@ -226,12 +237,11 @@ impl SimPlan {
         // random choices for existing seeds.
         let mut later_rng = SeededRng::new(seed, "later");
         let mut faults = pick_fault_weights(seed, &mut rng, &mut later_rng);
-        // Oracle runs and mutation runs always use three voters and no apply delay. Varying these would change which
-        // seeds detect each mutation.
-        let (voters, apply_time) = if mutation.is_none() && workload == SimWorkload::Mixed {
-            (pick_voter_count(seed), pick_apply_time(seed))
+        // Oracle runs and mutation runs always use three voters, a LAN and no apply delay. They need many requests.
+        let (voters, apply_time, conditions) = if mutation.is_none() && workload == SimWorkload::Mixed {
+            (pick_voter_count(seed), pick_apply_time(seed), Conditions::new(seed))
         } else {
-            (VOTERS_MAX, Duration::ZERO)
+            (VOTERS_MAX, Duration::ZERO, Conditions::LAN)
         };
         // Do not corrupt databases in oracle runs, which expect exact content. Do not corrupt them in mutation runs
         // either, where any violation must come from the mutation. The exception is `NoComparison`, which can only be
@@ -264,6 +274,7 @@ impl SimPlan {
         SimPlan {
             seed,
             workload,
+            conditions,
             fault_phase,
             bursts,
             fault_interval_max_ms: *rng.pick(&[300, 800, 1500]),
@@ -354,6 +365,8 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
         ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),
         ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
         ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
+        ("hang", is_mixed, LONG_STALL_ONE_IN, SimFault::HungDisk),
+        ("mtu", is_mixed, LONG_STALL_ONE_IN, SimFault::LargePacketLoss),
         ("wipe", is_mixed && has_all_voters, DISK_LOSS_ONE_IN, SimFault::DiskLoss),
         (
             "rejoin",

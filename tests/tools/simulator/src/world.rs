@@ -1,14 +1,16 @@
 //! Runs one simulation: three machines, a network, clients and a nemesis, followed by the final checks.
 //!
 //! ```text
-//!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► final write ─► checkers
+//!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► availability ─► checkers
 //! ```
 //!
 //! The *nemesis* injects faults. The *operator* repairs the cluster as a person would, e.g. by adding a wiped machine
 //! again. The *auditor* polls the nodes' health and samples their content hashes.
 //!
 //! Only safety is required during the fault phase. Liveness is checked afterward: once every machine is up and the
-//! network is healed, the cluster must accept a write and all nodes must converge, within a bounded virtual time.
+//! network is healed, the cluster must accept a write and all nodes must converge, within a bounded virtual time. The
+//! network and the disks keep their [conditions](crate::conditions), in which the cluster must then pass a test of its
+//! [availability].
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,6 +30,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::SimClient;
 use crate::clock::MachineClock;
+use crate::conditions::{LAN_BYTES_PER_SECOND, pick_share};
 use crate::consumer::FeedConsumer;
 use crate::counts::EventCounts;
 use crate::history::{FinalState, HashSample, HistoryRecorder};
@@ -45,6 +48,7 @@ use crate::workload::{self, IdBase};
 use crate::write_budget::DiskWriteBudget;
 use crate::{archive, checker, clones, sql};
 
+mod availability;
 mod inspect;
 mod time;
 
@@ -128,12 +132,14 @@ impl World {
         let seed = plan.seed;
         let addresses = (0..MACHINE_COUNT).map(machine::address).collect();
         let network = Network::new(addresses, trace.clone(), SeededRng::new(seed, "network"));
+        network.set_conditions(plan.conditions, plan.voters);
         network.add_machine(clones::CLONE_MACHINE, clones::CLONE_ADDRESS);
         let machines = (0..MACHINE_COUNT)
             .map(|id| {
                 let mut rng = SeededRng::new(seed, &format!("machine {id}"));
                 let error = i64::try_from(rng.below(4_000_000)).unwrap_or(0) - 2_000_000;
-                let clock = MachineClock::new(trace.clone(), error, plan.apply_time);
+                let sync_time = pick_share(plan.conditions.fsync_time, &mut rng);
+                let clock = MachineClock::new(trace.clone(), error, sync_time, plan.apply_time);
                 Machine::new(id, dir.to_owned(), clock, rng)
             })
             .collect();
@@ -185,6 +191,8 @@ impl World {
     }
 
     async fn run_phases(self: &Arc<World>) {
+        self.trace
+            .record_line("sim", format_args!("{:?}", self.plan.conditions));
         if self.plan.workload == SimWorkload::Oracle {
             self.oracle.start_recording();
         }
@@ -399,11 +407,10 @@ impl World {
     /// could be checked.
     async fn heal_and_check(self: &Arc<World>, administrator: JoinHandle<()>) -> bool {
         self.trace.record_line("sim", "healing all faults");
-        for from in 0..MACHINE_COUNT {
-            for to in 0..MACHINE_COUNT {
-                self.network.update_route(from, to, |route| *route = Route::default());
-            }
-        }
+        self.network.update_all_routes(Route::heal);
+        // The backlog and the database transfers that the faults have caused may not fit the bandwidth.
+        self.network
+            .update_all_routes(|route| route.bytes_per_second = LAN_BYTES_PER_SECOND);
         self.poison.disarm();
         self.restart_all().await;
         for machine in &self.machines {
@@ -427,7 +434,7 @@ impl World {
             Err(_) => None,
         };
         operator.abort();
-        let Some(index) = converged else {
+        let Some(mut index) = converged else {
             let what = if progress.is_ok() {
                 "replicas still differ"
             } else {
@@ -439,6 +446,15 @@ impl World {
             ));
             return false;
         };
+        if self.plan.has_all_safeguards && self.plan.workload == SimWorkload::Mixed {
+            index = self.check_availability().await.unwrap_or(index);
+        }
+        self.check_contents(index).await
+    }
+
+    /// Runs the checkers on the content of each node after it has applied `index`. Returns whether every node's content
+    /// could be checked.
+    async fn check_contents(&self, index: u64) -> bool {
         let mut contents = Vec::new();
         for machine in &self.machines {
             contents.extend(self.wait_for_final_content(machine, index).await);
@@ -469,6 +485,10 @@ impl World {
             if let Some((_, leader)) = self.leader()
                 && let Ok(reply) = leader.node.verify(Duration::from_secs(5)).await
             {
+                for running in self.machines.iter().filter_map(Machine::running) {
+                    // A node that is still behind after this time fails the comparison below.
+                    let _ = running.node.wait_applied(reply.index, Duration::from_secs(5)).await;
+                }
                 sleep(Duration::from_millis(
                     3 * self.plan.compare_interval_ms + POLL_INTERVAL_MS,
                 ))

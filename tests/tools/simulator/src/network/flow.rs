@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use net::DeliveryProgress;
 use store::environment::{Channel, QUEUED_FRAMES_MAX};
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::watch;
@@ -17,6 +18,9 @@ use crate::release::{self, Release};
 /// How long a stream stays open after one end has stopped receiving, so that the frames that this end has already sent
 /// can still be delivered. The production transport uses the same limit.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// How often the progress of a slow frame is reported. The production transport uses the same interval.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The state of a stream, shared by the network and the stream's two `Flow`s, one for each direction.
 pub struct Link {
@@ -111,13 +115,24 @@ pub struct Flow {
     link: Arc<Link>,
     route: (MachineId, MachineId),
     processes: [Arc<SimProcess>; 2],
-    /// The frames in flight, with their delivery times.
-    in_flight: VecDeque<(Instant, Bytes)>,
+    /// Reports the progress of a slow frame to the two ends.
+    progress: [DeliveryProgress; 2],
+    in_flight: VecDeque<FrameInFlight>,
+    /// When the stream has bandwidth for another frame.
+    idle_at: Instant,
     /// Whether the sender has closed its end. Frames in flight are still delivered.
     is_closing: bool,
     /// Whether the receiver has closed its end. If so, this flow drops its frames, but the flow in the opposite
     /// direction still delivers frames.
     is_receiver_closed: bool,
+}
+
+struct FrameInFlight {
+    bytes: Bytes,
+    /// When the next part of the frame arrives.
+    next_part_at: Instant,
+    /// When the last part arrives.
+    due_at: Instant,
 }
 
 impl Flow {
@@ -128,13 +143,16 @@ impl Flow {
         link: Arc<Link>,
         route: (MachineId, MachineId),
         processes: [Arc<SimProcess>; 2],
+        progress: [DeliveryProgress; 2],
     ) -> Flow {
         Flow {
             network,
             link,
             route,
             processes,
+            progress,
             in_flight: VecDeque::new(),
+            idle_at: Instant::now(),
             is_closing: false,
             is_receiver_closed: false,
         }
@@ -143,7 +161,7 @@ impl Flow {
     /// Delivers frames until the stream breaks, or until the sender has closed it and all frames have arrived.
     pub async fn run(mut self, mut from: Receiver<Bytes>, to: Sender<Bytes>) {
         loop {
-            let due = self.in_flight.front().map(|(due, _)| *due);
+            let due = self.in_flight.front().map(|frame| frame.next_part_at.min(frame.due_at));
             let has_capacity = !self.is_closing && self.in_flight.len() < QUEUED_FRAMES_MAX;
             tokio::select! {
                 biased;
@@ -179,26 +197,38 @@ impl Flow {
             Release::Current => frame,
             Release::Next => release::as_next_release_frame(self.link.channel, is_request, &frame),
         };
-        let due = Instant::now() + self.network.pick_delay(from, to, frame.len());
+        let started_at = self.idle_at.max(Instant::now());
+        self.idle_at = started_at + self.network.route(from, to).transmission_time(frame.len());
+        let delay = self.network.pick_delay(from, to);
         // As in TCP, a frame never overtakes an earlier frame.
-        let due = self.in_flight.back().map_or(due, |(last, _)| due.max(*last));
-        self.in_flight.push_back((due, frame));
+        self.in_flight.push_back(FrameInFlight {
+            bytes: frame,
+            next_part_at: started_at + delay + PROGRESS_INTERVAL,
+            due_at: self.idle_at + delay,
+        });
     }
 
-    /// Delivers the oldest frame in flight, once the route is neither paused nor partitioned. Returns false if the
-    /// stream has ended.
+    /// Delivers the next part of the oldest frame in flight, once the route lets it through. Returns false if the stream
+    /// has ended.
     async fn deliver_next_frame(&mut self, to: &Sender<Bytes>) -> bool {
-        if !self.wait_for_route().await {
-            return false;
-        }
-        let Some((_, frame)) = self.in_flight.pop_front() else {
+        let Some(mut frame) = self.in_flight.pop_front() else {
             return true;
         };
+        if !self.wait_for_route(frame.bytes.len()).await {
+            return false;
+        }
         // A process that has just crashed can neither send nor receive.
         if !self.processes.iter().all(|process| process.is_alive()) || !self.link.is_open() {
             self.link.wait_broken().await;
             return false;
         }
+        if Instant::now() < frame.due_at {
+            self.progress.iter().for_each(DeliveryProgress::record);
+            frame.next_part_at = Instant::now() + PROGRESS_INTERVAL;
+            self.in_flight.push_front(frame);
+            return true;
+        }
+        let frame = frame.bytes;
         let (from, target) = self.route;
         self.network.record_delivery(from, target, self.link.channel, &frame);
         let is_taken = tokio::select! {
@@ -212,19 +242,20 @@ impl Flow {
         is_taken.unwrap_or(false)
     }
 
-    /// Waits while the route is paused or partitioned. Returns false if the stream breaks or times out.
-    async fn wait_for_route(&self) -> bool {
+    /// Waits while the route is paused, or blocks a frame that is `bytes` bytes long. Returns false if the stream breaks
+    /// or times out.
+    async fn wait_for_route(&self, bytes: usize) -> bool {
         let (from, to) = self.route;
         if self.network.route(from, to).is_paused && !self.wait_while_paused().await {
             return false;
         }
-        if !self.network.route(from, to).is_partitioned {
+        if !self.network.route(from, to).blocks(bytes) {
             return true;
         }
         let timeout = self.network.with_rng(|rng| rng.millis(300, 6000));
         let mut changed = self.network.0.changed.subscribe();
         let healed = async {
-            while self.network.route(from, to).is_partitioned {
+            while self.network.route(from, to).blocks(bytes) {
                 if changed.changed().await.is_err() {
                     return;
                 }

@@ -1,23 +1,35 @@
-//! Models the latency and availability of a route: the one-way network path from one machine to another.
+//! Models the latency, bandwidth and availability of a route: the one-way network path from one machine to another.
 
 use std::time::Duration;
 
+use crate::conditions::LAN_BYTES_PER_SECOND;
 use crate::rng::SeededRng;
 
-/// The bandwidth of a healthy route, 100 MB/s.
-const BANDWIDTH_BYTES_PER_MS: usize = 100_000;
+/// The largest frame that fits in a packet that a route with a wrong MTU still delivers.
+const SMALL_FRAME_BYTES_MAX: usize = 1_400;
+
+/// Linux's minimum for the time after which TCP resends a lost packet, in addition to the round trip.
+const RETRANSMISSION_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 
 /// The one-way network path from one machine to another.
 #[derive(Debug, Clone)]
 pub struct Route {
-    /// Minimum delay of a frame.
+    /// Minimum delay of a frame within a data center.
     pub latency: Duration,
+    /// The delay that is added by the distance between the machines.
+    pub distance: Duration,
     /// Maximum random delay that is added to `latency`.
     pub jitter: Duration,
-    /// The factor by which the route is slower than normal. It multiplies the latency and divides the bandwidth.
+    /// The bandwidth of each stream.
+    pub bytes_per_second: u64,
+    /// Whether 2% of the packets are lost.
+    pub is_lossy: bool,
+    /// The factor by which a fault multiplies `latency` and `jitter`.
     pub slowdown: u32,
     /// Whether the route is partitioned, in which case it delivers nothing.
     pub is_partitioned: bool,
+    /// Whether the route acts as if it were partitioned for any stream that sends a large frame.
+    pub drops_large_packets: bool,
     /// Whether the process at either end is paused. If so, frames wait, but streams do not time out.
     pub is_paused: bool,
 }
@@ -26,9 +38,13 @@ impl Default for Route {
     fn default() -> Route {
         Route {
             latency: Duration::from_millis(1),
+            distance: Duration::ZERO,
             jitter: Duration::from_millis(1),
+            bytes_per_second: LAN_BYTES_PER_SECOND,
+            is_lossy: false,
             slowdown: 1,
             is_partitioned: false,
+            drops_large_packets: false,
             is_paused: false,
         }
     }
@@ -46,16 +62,35 @@ impl Route {
         }
     }
 
-    /// Picks a random delay for a frame that is `bytes` bytes long, including an occasional retransmission after packet
-    /// loss.
-    pub fn pick_delay(&self, rng: &mut SeededRng, bytes: usize) -> Duration {
+    /// Ends all faults of the route.
+    pub fn heal(&mut self) {
+        self.slowdown = 1;
+        (self.is_partitioned, self.drops_large_packets, self.is_paused) = (false, false, false);
+    }
+
+    /// Returns whether a frame that is `bytes` bytes long is lost on every attempt to send it.
+    pub fn blocks(&self, bytes: usize) -> bool {
+        self.is_partitioned || self.drops_large_packets && bytes > SMALL_FRAME_BYTES_MAX
+    }
+
+    /// Returns how long a frame that is `bytes` bytes long occupies its stream.
+    pub fn transmission_time(&self, bytes: usize) -> Duration {
+        Duration::from_micros(bytes as u64 * 1_000_000 / self.bytes_per_second)
+    }
+
+    /// Picks a random delay for a packet, including retransmissions after packet loss.
+    pub fn pick_delay(&self, rng: &mut SeededRng) -> Duration {
         let jitter = rng.below(u64::try_from(self.jitter.as_micros()).unwrap_or(u64::MAX));
-        let retransmission = if rng.one_in(200) {
-            rng.millis(20, 250)
-        } else {
-            Duration::ZERO
-        };
-        let transfer = Duration::from_millis((bytes / BANDWIDTH_BYTES_PER_MS) as u64);
-        (self.latency + Duration::from_micros(jitter) + transfer) * self.slowdown + retransmission
+        let mut delay = self.distance + (self.latency + Duration::from_micros(jitter)) * self.slowdown;
+        if !self.is_lossy && rng.one_in(200) {
+            delay += rng.millis(20, 250);
+        }
+        // TCP doubles its timeout each time that the same packet is lost.
+        let mut timeout = RETRANSMISSION_TIMEOUT_MIN + 2 * self.distance;
+        while self.is_lossy && rng.one_in(50) {
+            delay += timeout;
+            timeout *= 2;
+        }
+        delay
     }
 }

@@ -26,7 +26,7 @@ fn open_stream(
     let (tx, out) = mpsc::channel(QUEUED_FRAMES_MAX);
     let (into, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
     let processes = [process.clone(), process.clone()];
-    tokio::spawn(Flow::new(network.clone(), link.clone(), (0, 1), processes).run(out, into));
+    tokio::spawn(Flow::new(network.clone(), link.clone(), (0, 1), processes, Default::default()).run(out, into));
     (link, tx, rx, process)
 }
 
@@ -97,7 +97,16 @@ async fn frames_still_arrive_after_their_sender_stops_receiving() {
     let (link, tx, mut rx, process) = open_stream(&network);
     let (back_tx, back) = mpsc::channel(QUEUED_FRAMES_MAX);
     let (into, back_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
-    tokio::spawn(Flow::new(network.clone(), link, (1, 0), [process.clone(), process]).run(back, into));
+    tokio::spawn(
+        Flow::new(
+            network.clone(),
+            link,
+            (1, 0),
+            [process.clone(), process],
+            Default::default(),
+        )
+        .run(back, into),
+    );
     send_frames(&tx, 0..3).await;
     drop(back_rx);
     tokio::time::sleep(Duration::from_millis(1)).await;

@@ -1,0 +1,158 @@
+//! Checks that a healthy cluster stays available in the run's conditions. Each seed runs one scenario.
+//!
+//! The checks after the faults only show that the cluster recovers eventually. These scenarios start from a converged
+//! cluster, so they can expect more: no election without a reason, and a prompt failover when there is one.
+
+use std::time::Duration;
+
+use protocol::request::{ReadLevel, RequestKind, Statement};
+use store::node::ReadRequest;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{POLL_INTERVAL_MS, World, make_filler_write};
+use crate::machine::RunningNode;
+use crate::network::MachineId;
+use crate::process::CrashKind;
+use crate::rng::SeededRng;
+
+/// The server's default timeout for a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Maximum time from the failure of a leader until a write is acknowledged.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How long a leader waits for an fsync before it gives way.
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a healthy cluster is observed.
+const STEADY_DURATION: Duration = Duration::from_secs(10);
+
+/// The size of a write that takes longer than [`REQUEST_TIMEOUT`] to replicate at the lowest bandwidth.
+const LARGE_WRITE_BYTES: usize = 1_100_000;
+
+#[derive(Clone, Copy, Debug)]
+enum Scenario {
+    /// The leader serves writes, reads and snapshots without an error or an election.
+    Steady,
+    /// The leader commits a large write without an election.
+    LargeWrite,
+    /// Another voter takes over after the leader loses power.
+    Failover,
+    /// Another voter takes over after the leader's disk hangs.
+    HungDisk,
+}
+
+impl World {
+    /// Runs the seed's scenario. Returns the index of the last write, or `None` after a failure.
+    pub(super) async fn check_availability(&self) -> Option<u64> {
+        let bandwidth = self.plan.conditions.bytes_per_second;
+        self.network
+            .update_all_routes(|route| route.bytes_per_second = bandwidth);
+        let scenarios = [
+            Scenario::Steady,
+            Scenario::LargeWrite,
+            Scenario::Failover,
+            Scenario::HungDisk,
+        ];
+        // A failover needs a quorum without the leader.
+        let possible = &scenarios[..if self.plan.voters > 2 { 4 } else { 2 }];
+        let scenario = *SeededRng::new(self.plan.seed, "availability").pick(possible);
+        self.trace
+            .record_line("sim", format_args!("checking availability: {scenario:?}"));
+        let result = self.run_scenario(scenario).await;
+        let describe = |error| format!("availability ({scenario:?}): {error}: {}", self.describe_nodes());
+        result.map_err(|error| self.fail(describe(error))).ok()
+    }
+
+    async fn run_scenario(&self, scenario: Scenario) -> Result<u64, String> {
+        let settled = timeout(REQUEST_TIMEOUT, self.wait_until_settled()).await;
+        let (machine, leader) = settled.map_err(|_| "the nodes do not become ready and healthy")?;
+        let term = leader.node.status().term;
+        let index = match scenario {
+            Scenario::Steady => self.serve_steadily(&leader).await?,
+            Scenario::LargeWrite => {
+                let sql = format!("{} -- {}", make_filler_write().sql, "x".repeat(LARGE_WRITE_BYTES));
+                write_once(&leader, Statement::new(sql)).await?
+            }
+            Scenario::Failover => {
+                self.network
+                    .update_all_routes_of(machine, |route| route.is_partitioned = true);
+                leader.process.crash_now(CrashKind::PowerLoss);
+                let written = self.write_after_failover(term, FAILOVER_TIMEOUT).await;
+                self.network
+                    .update_all_routes_of(machine, |route| route.is_partitioned = false);
+                return written;
+            }
+            Scenario::HungDisk => {
+                let time_max = STALL_TIMEOUT + FAILOVER_TIMEOUT;
+                self.machines[machine].clock.stall_syncs(time_max);
+                return self.write_after_failover(term, time_max).await;
+            }
+        };
+        match leader.node.status().term == term && leader.node.is_leader() {
+            true => Ok(index),
+            false => Err("a healthy cluster lost its leader".to_owned()),
+        }
+    }
+
+    /// Waits until every node is ready and the leader reports no stall, and returns the leader.
+    async fn wait_until_settled(&self) -> (MachineId, RunningNode) {
+        loop {
+            let mut nodes = self.machines.iter().map(|machine| machine.running());
+            let is_ready = nodes.all(|running| running.is_some_and(|running| running.node.is_ready()));
+            if let Some(leader) = self
+                .leader()
+                .filter(|(_, leader)| is_ready && leader.node.status().stalls.is_empty())
+            {
+                return leader;
+            }
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+        }
+    }
+
+    /// Writes, takes snapshots and reads linearizably on every node for [`STEADY_DURATION`].
+    async fn serve_steadily(&self, leader: &RunningNode) -> Result<u64, String> {
+        let until = Instant::now() + STEADY_DURATION;
+        loop {
+            let index = write_once(leader, make_filler_write()).await?;
+            for running in self.machines.iter().filter_map(|machine| machine.running()) {
+                let read = ReadRequest::new(ReadLevel::Linearizable, REQUEST_TIMEOUT);
+                let confirmed = running.node.confirm_read(read).await;
+                confirmed.map_err(|error| format!("read on {} failed: {error}", running.process.name))?;
+            }
+            // A purge blocks openraft for two fsyncs, during which it sends no heartbeats.
+            let purged = leader.node.take_snapshot(Some(1)).await;
+            purged.map_err(|error| format!("snapshot failed: {error}"))?;
+            if Instant::now() >= until {
+                return Ok(index);
+            }
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+        }
+    }
+
+    /// Writes until the leader of a term after `term` acknowledges a write.
+    async fn write_after_failover(&self, term: u64, time_max: Duration) -> Result<u64, String> {
+        let writing = async {
+            loop {
+                let index = self.write_until_success(vec![make_filler_write()]).await;
+                if self
+                    .leader()
+                    .is_some_and(|(_, leader)| leader.node.status().term > term)
+                {
+                    return index;
+                }
+                sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+            }
+        };
+        let written = timeout(time_max, writing).await;
+        written.map_err(|_| format!("no other node acknowledged a write within {time_max:?}"))
+    }
+}
+
+async fn write_once(leader: &RunningNode, statement: Statement) -> Result<u64, String> {
+    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
+    let reply = leader.node.write(write, REQUEST_TIMEOUT).await;
+    reply
+        .map(|reply| reply.index)
+        .map_err(|error| format!("write failed: {error}"))
+}
