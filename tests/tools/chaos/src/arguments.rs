@@ -43,6 +43,9 @@ pub struct ChaosArguments {
     /// Enable authentication, and mutual TLS on the HTTP and Raft ports.
     #[arg(long = "secure")]
     pub is_secure: bool,
+    /// Round-trip time that is added between all nodes, in milliseconds.
+    #[arg(long, value_name = "MS", default_value = "0")]
+    pub round_trip: u32,
     /// Self-test: make fsync report success without syncing, for node files that match GLOB (e.g. `*.log`).
     #[arg(long, value_name = "GLOB")]
     pub ignore_fsync: Option<String>,

@@ -108,6 +108,8 @@ const FAULT_KINDS: &[(FaultKind, &str, u64, Requirement)] = &[
 pub struct Capabilities {
     /// Whether routing rules can drop packets.
     pub can_drop_packets: bool,
+    /// Whether packets can travel directly between nodes. They cannot if the proxy has to add a round trip.
+    pub can_bypass_proxy: bool,
     /// Whether each disk is a separate file system.
     pub has_dedicated_disks: bool,
 }
@@ -160,7 +162,7 @@ impl RoundPlan {
     /// Generates the plan for `seed`.
     pub fn new(seed: u64, capabilities: Capabilities) -> RoundPlan {
         let mut rng = SeededRng::new(seed, "plan");
-        let bypasses_proxy = capabilities.can_drop_packets && rng.one_in(3);
+        let bypasses_proxy = capabilities.can_bypass_proxy && rng.one_in(3);
         let is_supported = |requirement: Requirement| {
             capabilities.satisfies(requirement) && !(bypasses_proxy && requirement == Requirement::Proxy)
         };

@@ -34,6 +34,8 @@ const RETRANSMIT_DELAY_MS: (u64, u64) = (200, 700);
 
 /// The active faults in one direction between two nodes.
 pub struct RouteFaults {
+    /// Delay of every chunk when there is no fault.
+    distance_ms: AtomicU32,
     /// Delay added to every chunk.
     delay_ms: AtomicU32,
     /// Number of chunks per thousand that are treated as lost.
@@ -47,6 +49,7 @@ pub struct RouteFaults {
 impl RouteFaults {
     fn new() -> RouteFaults {
         RouteFaults {
+            distance_ms: AtomicU32::new(0),
             delay_ms: AtomicU32::new(0),
             loss_per_mille: AtomicU32::new(0),
             pending_bit_flips: AtomicU32::new(0),
@@ -94,7 +97,8 @@ impl RouteFaults {
                 *byte ^= 1 << rng.below(8);
             }
         }
-        let mut latency = Duration::from_millis(self.delay_ms.load(Ordering::Relaxed).into());
+        let delay_ms = self.distance_ms.load(Ordering::Relaxed) + self.delay_ms.load(Ordering::Relaxed);
+        let mut latency = Duration::from_millis(delay_ms.into());
         if rng.below(1000) < self.loss_per_mille.load(Ordering::Relaxed).into() {
             latency += rng.millis(RETRANSMIT_DELAY_MS.0, RETRANSMIT_DELAY_MS.1);
         }
@@ -144,6 +148,13 @@ impl Proxy {
     /// proxy cannot tell which node opened a connection, so all nodes share one index.
     pub fn source_index(&self, topology: &Topology, node: NodeIndex) -> NodeIndex {
         if topology.has_network() { node } else { self.nodes }
+    }
+
+    /// Adds `round_trip_ms` milliseconds to every round trip. This is not a fault, so it is never healed.
+    pub fn set_round_trip(&self, round_trip_ms: u32) {
+        for route in &self.routes {
+            route.distance_ms.store(round_trip_ms / 2, Ordering::Relaxed);
+        }
     }
 
     /// Clears the faults on all routes.

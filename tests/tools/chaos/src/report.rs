@@ -47,6 +47,7 @@ pub fn run(arguments: &ChaosArguments, sandbox: Sandbox) -> Result<ExitCode> {
     let suite = FaultSuite::new(arguments, sandbox, work_dir.path(), seed)?;
     let capabilities = Capabilities {
         can_drop_packets: suite.topology.has_network(),
+        can_bypass_proxy: suite.topology.has_network() && arguments.round_trip == 0,
         has_dedicated_disks: suite.nodes.iter().all(|node| node.disk.is_dedicated()),
     };
     print_header(arguments, sandbox, capabilities, seed);

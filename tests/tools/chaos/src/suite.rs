@@ -52,6 +52,7 @@ impl FaultSuite {
         let mut rng = SeededRng::new(seed, "topology");
         let topology = Arc::new(Topology::new(nodes, sandbox, &mut rng)?);
         let proxy = Proxy::start(&topology, nodes, seed)?;
+        proxy.set_round_trip(arguments.round_trip);
         let library = disk::build_powerloss_library(dir)?;
         let bin = arguments.bin.canonicalize()?;
         let security = match arguments.is_secure {

@@ -6,6 +6,7 @@ use super::{Capabilities, FAULT_KINDS, FaultKind, RoundPlan, expected_fault_name
 
 const ALL_CAPABILITIES: Capabilities = Capabilities {
     can_drop_packets: true,
+    can_bypass_proxy: true,
     has_dedicated_disks: true,
 };
 
@@ -35,6 +36,7 @@ fn round_that_bypasses_the_proxy_has_no_proxy_faults() {
 fn expected_fault_names_omit_unsupported_faults() {
     let bare = Capabilities {
         can_drop_packets: false,
+        can_bypass_proxy: false,
         has_dedicated_disks: false,
     };
     let names: Vec<&str> = expected_fault_names(bare).collect();
