@@ -36,6 +36,7 @@ tests:
       - {series: 'quorlite_disk_watermark_bytes{job="quorlite",instance="n1"}', values: "67108864x600"}
       - {series: 'quorlite_disk_free_bytes{job="quorlite",instance="n1"}', values: "700000000-1000000x600"}
       - {series: 'quorlite_blocked_entry_index{job="quorlite",instance="n1"}', values: "12x600"}
+      - {series: 'quorlite_stalled{job="quorlite",instance="n1",member="n2",cause="replication"}', values: "1x600"}
       - {series: 'quorlite_quarantined{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_raft_follower_lag_entries{job="quorlite",instance="n1",follower="n2"}', values: "10001x600"}
       - {series: 'quorlite_write_stage_duration_seconds_bucket{job="quorlite",instance="n1",stage="flush",le="0.25"}', values: "0x600"}
@@ -53,6 +54,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorliteNoLeader"}', value: 1}
           - {labels: '{alertname="QuorliteWritesStalled"}', value: 1}
+          - {labels: '{alertname="QuorliteMemberStalled"}', value: 1}
           - {labels: '{alertname="QuorliteEntryBlocked"}', value: 1}
           - {labels: '{alertname="QuorliteNodeDown"}', value: 1}
           - {labels: '{alertname="QuorliteNodeNotReady"}', value: 1}

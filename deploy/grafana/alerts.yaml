@@ -23,6 +23,15 @@ groups:
             the entry that applying_index reports.
           runbook: docs/operations/troubleshooting.md#writes-hang
 
+      - alert: QuorliteMemberStalled
+        # The node has already waited before it reports a stall.
+        expr: max by (job, member, cause) (quorlite_stalled) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} is stalled ({{ $labels.cause }})"
+          description: Run .doctor in the shell, or check /status?key=store.stalls on the leader, for the probable cause and a hint.
+          runbook: docs/operations/troubleshooting.md#stalls
+
       - alert: QuorliteEntryBlocked
         expr: quorlite_blocked_entry_index > 0
         labels: {severity: critical}
@@ -57,7 +66,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
-          description: Writes are rejected below quorlite_disk_watermark_bytes. Free up disk space or enlarge the volume.
+          description: Writes that grow the database are rejected below quorlite_disk_watermark_bytes. Free up disk space or enlarge the volume.
           runbook: docs/operations/troubleshooting.md#disk-nearly-full
 
       - alert: QuorliteDiskFillingUp

@@ -122,6 +122,8 @@ test("the health summary reports the most serious problem and its impact", () =>
   assert.match(summary(cluster([member("n1"), member("n2"), member("n3", { quarantine: "differs" })])), /^n3 is quarantined: its data is corrupt or has diverged\. n1 and n2 are still serving requests\./);
   assert.match(summary(cluster([member("n1")])), /^n1 is the only voter: there is no fault tolerance\./);
   assert.match(summary(cluster(three, { disk: { free: 1e6, watermark: 64e6 } })), /writes are rejected/);
+  const stalls = [{ node_id: "n3", cause: "slow_fsync", description: "fsync is slow", hint: "check the disk" }];
+  assert.equal(summary(cluster([member("n1", { stalls }), ...three.slice(1)], { localId: "n2" })), "n3 is stalled: fsync is slow. Hint: check the disk.");
   const replica = member("r1", { voter: false });
   assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
 });

@@ -1,6 +1,7 @@
 //! Implements the `.doctor` command and the table that `.nodes` prints. `.doctor` fetches the status of every node,
 //! compares the nodes, and prints each problem with a suggested fix.
 
+use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode};
@@ -42,10 +43,22 @@ struct NodeStatus {
     quarantine_reason: String,
     /// The corruption that the node's latest verification found, or empty if it found none.
     corruption: String,
+    /// The stalls that the node observes, on itself or on other nodes.
+    stalls: Vec<Stall>,
     /// Offset of the node's clock from the local clock. The offset is positive if the node's clock is ahead.
     clock_offset_ms: Option<f64>,
     /// A log index, and the hash of the node's content at that index.
     hash: Option<(u64, String)>,
+}
+
+/// An element of `store.stalls` in a node's status.
+#[derive(Debug, Default, Clone, PartialEq, Eq, serde::Deserialize)]
+#[serde(default)]
+struct Stall {
+    node_id: String,
+    cause: String,
+    description: String,
+    hint: String,
 }
 
 /// Checks the health of the cluster and prints all problems.
@@ -160,6 +173,7 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
     node.data_dir_bytes = store["dir_size"].as_u64().unwrap_or(0);
     let disk = &store["disk"];
     node.disk = disk["free"].as_u64().zip(disk["write_threshold"].as_u64());
+    node.stalls = serde_json::from_value(store["stalls"].clone()).unwrap_or_default();
     let divergence = &store["divergence"];
     if divergence["quarantined"] == true {
         divergence["reason"]
@@ -254,17 +268,50 @@ fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
             ));
         }
     }
+    found.extend(describe_stalls(nodes));
     found.extend(nodes.iter().filter_map(check_disk_space));
     found.extend(check_fault_tolerance(nodes));
     found.extend(find_differences_between_nodes(nodes));
     found
 }
 
+/// Describes each stall once, except those that the status of the affected node already shows.
+fn describe_stalls(nodes: &[NodeStatus]) -> Vec<String> {
+    let mut reporters: BTreeMap<(&str, &str), (&Stall, Vec<&str>)> = BTreeMap::new();
+    for (node, stall) in nodes
+        .iter()
+        .flat_map(|node| node.stalls.iter().map(move |stall| (node, stall)))
+    {
+        let is_down = nodes
+            .iter()
+            .any(|node| node.id == stall.node_id && node.error.is_some());
+        let is_shown = match stall.cause.as_str() {
+            "unreachable" => is_down,
+            "disk_full" => !is_down,
+            _ => false,
+        };
+        if !is_shown {
+            let (_, names) = reporters
+                .entry((&stall.node_id, &stall.cause))
+                .or_insert((stall, Vec::new()));
+            names.push(&node.id);
+        }
+    }
+    let describe = |(stall, names): (&Stall, Vec<&str>)| {
+        let (id, names) = (&stall.node_id, names.join(", "));
+        format!(
+            "Node {id} is stalled: {} (reported by {names}). Hint: {}.",
+            stall.description, stall.hint
+        )
+    };
+    reporters.into_values().map(describe).collect()
+}
+
 fn check_disk_space(node: &NodeStatus) -> Option<String> {
     let (free, threshold) = node.disk?;
     let mb = |bytes: u64| bytes / 1_000_000;
     let consequence = if free < threshold {
-        "it is rejecting writes".to_owned()
+        "it is rejecting writes that grow the database".to_owned()
     } else {
         format!("it will reject writes below {} MB", mb(threshold))
     };

@@ -52,6 +52,7 @@ export function assessHealth(cluster: ClusterState): HealthSummary {
     checkReachability(cluster) ??
     checkQuarantine(cluster) ??
     checkDivergence(cluster) ??
+    checkStalls(cluster) ??
     checkStuckEntry(cluster) ??
     checkDisk(cluster) ??
     describeHealthy(cluster)
@@ -115,8 +116,15 @@ function checkQuarantine({ members, status, localId }: ClusterState): HealthSumm
 function checkDivergence({ status }: ClusterState): HealthSummary | undefined {
   const divergence = status?.store.divergence;
   return divergence && divergence.alarms > 0 && divergence.last_alarm
-    ? { level: "warn", title: "Replica divergence was detected.", text: `${divergence.last_alarm}. Run a consistency check to see whether the replicas still differ.` }
+    ? { level: "warn", title: divergence.corruption ? "The database is corrupt." : "Replica divergence was detected.", text: `${divergence.last_alarm}. Run a consistency check to see whether the replicas still differ.` }
     : undefined;
+}
+
+function checkStalls({ status, members, localId }: ClusterState): HealthSummary | undefined {
+  // Each member reports what it observes, and only the leader observes replication. `checkDisk` covers this node's disk.
+  const stalls = [...(status?.store.stalls ?? []), ...members.flatMap((member) => member.stalls ?? [])];
+  const stall = stalls.find(({ node_id, cause }) => cause !== "disk_full" || node_id !== localId);
+  return stall && { level: "warn", title: `${stall.node_id} is stalled: ${stall.description}.`, text: `Hint: ${stall.hint}.` };
 }
 
 function checkStuckEntry({ status }: ClusterState): HealthSummary | undefined {
@@ -132,7 +140,7 @@ function checkDisk({ disk, localId }: ClusterState): HealthSummary | undefined {
   const isFull = disk.free < disk.watermark;
   const freeSpace = `${formatCount(disk.free / 1e6)} MB free. `;
   return isFull
-    ? { level: "critical", title: `${localId}'s disk is nearly full: writes are rejected.`, text: `${freeSpace}Free up disk space, and writes will resume automatically.` }
+    ? { level: "critical", title: `${localId}'s disk is nearly full: writes are rejected if they grow the database.`, text: `${freeSpace}Free up disk space, and writes will resume automatically.` }
     : { level: "warn", title: `${localId}'s disk is nearly full.`, text: `${freeSpace}Writes are rejected below ${formatCount(disk.watermark / 1e6)} MB.` };
 }
 

@@ -42,7 +42,7 @@ export function computePoint(samples: Metrics[]): Point {
     earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_request_duration_seconds", 'operation="execute"') * 1000 : NaN;
   const isLeader = now.get("quorlite_raft_is_leader") === 1;
   const applyLag = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
-  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")];
+  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")].filter(([, lag]) => !Number.isNaN(lag));
   return {
     writes: rate("quorlite_applied_entries_total"),
     reads: rate("quorlite_reads_total"),

@@ -18,8 +18,17 @@ export interface Member {
   catching_up?: boolean;
   applied_index?: number;
   quarantine?: string;
+  stalls?: Stall[];
   time?: number;
   error?: string;
+}
+
+/** Work that makes no progress because of a problem with the node `node_id`. */
+export interface Stall {
+  node_id: string;
+  cause: string;
+  description: string;
+  hint: string;
 }
 
 /** The fields of `/status` that the console uses. */
@@ -36,7 +45,8 @@ export interface Status {
     dir?: string;
     leader?: { node_id: string; addr: string };
     raft?: { state: string; term: number; commit_index: number; applied_index: number; purged_index: number; applying_index: number; apply_duration: string };
-    divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string };
+    divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string; corruption?: string };
+    stalls?: Stall[];
     sqlite3?: Record<string, unknown>;
   };
   auto_backups?: Record<string, unknown>;
@@ -88,7 +98,7 @@ export function lagOf(member: Member): number | undefined {
   if (member.leader && member.reachable) return 0;
   const lag = metrics.value?.get(`quorlite_raft_follower_lag_entries{follower="${member.id}"}`);
   const applyLag = member.applied_index && latestIndex.value - member.applied_index;
-  return member.quarantine ? applyLag : (lag ?? applyLag);
+  return member.quarantine || Number.isNaN(lag) ? applyLag : (lag ?? applyLag);
 }
 
 function updateMembers(nodes: Member[]): void {

@@ -71,3 +71,20 @@ fn each_problem_is_reported_with_a_fix() {
     single.is_leader = false;
     assert!(diagnose_cluster(&[single])[0].contains("no leader"));
 }
+
+#[test]
+fn stall_is_reported_once_with_its_reporters() {
+    let mut nodes = [healthy_node("1"), healthy_node("2"), healthy_node("3")];
+    for node in &mut nodes[..2] {
+        node.stalls = vec![Stall {
+            node_id: "3".to_owned(),
+            cause: "unreachable".to_owned(),
+            description: "node cannot be reached".to_owned(),
+            hint: "repair the network".to_owned(),
+        }];
+    }
+    let expected = "Node 3 is stalled: node cannot be reached (reported by 1, 2). Hint: repair the network.";
+    assert_eq!(diagnose_cluster(&nodes), [expected]);
+    nodes[2].error = Some("refused".to_owned());
+    assert!(!diagnose_cluster(&nodes).join("\n").contains("stalled"));
+}
