@@ -33,10 +33,6 @@ PORTS = range(20000, 32000)
 # Each port is handed out once before any is reused, because a port looks free until its node has started.
 CANDIDATE_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
 
-# Flags for tests that expect the leader to change only when they kill it. With the default election timeout, a stall of
-# less than a second on a busy machine starts an election, which fails the requests that are in progress.
-STABLE_LEADER_FLAGS = ("-raft-heartbeat-timeout", "2s", "-raft-commit-timeout", "100ms")
-
 POLL_S = 0.02
 PR_SET_PDEATHSIG = 1
 

@@ -96,11 +96,7 @@ async fn open_node_with_clock(
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
     };
-    // The election timeout is long enough to avoid spurious elections on a busy machine.
-    let config = Config {
-        election_timeout: Duration::from_secs(5),
-        ..Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned())
-    };
+    let config = Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned());
     Node::open(config, environment).await.expect("could not open the node")
 }
 

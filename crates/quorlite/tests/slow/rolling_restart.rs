@@ -26,10 +26,7 @@ fn run_rolling_restart(port: u16, command: &str) -> (bool, String) {
 #[test]
 fn all_nodes_are_upgraded_under_load_and_no_write_fails() {
     let dir = tempfile::tempdir().unwrap();
-    // An election could move leadership to a node that has already been restarted, which makes the transfer
-    // unnecessary. A long election timeout prevents elections on a busy machine.
-    let flags = ["-raft-heartbeat-timeout=3s", "-raft-commit-timeout=100ms"];
-    let nodes = SupervisedNode::start_cluster(dir.path(), &flags);
+    let nodes = SupervisedNode::start_cluster(dir.path(), &[]);
     let proxy = Proxy::start_for_cluster(nodes[0].port, "127.0.0.1:0", 3);
     let home = dir.path().display();
     let command = format!("echo 1 > {home}/releases-ahead; kill $(cat {home}/$NODE_ADDRESS)");

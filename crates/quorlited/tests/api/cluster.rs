@@ -2,7 +2,7 @@
 
 use hyper::Method;
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
 
 async fn wait_for_leader_id(server: &TestServer) -> String {
@@ -102,7 +102,7 @@ async fn leadership_is_transferred_on_request_and_on_sigterm() {
 
 #[tokio::test]
 async fn reads_after_a_leader_crash_wait_for_the_next_leader() {
-    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
+    let mut cluster = TestCluster::form().await;
     let followers = cluster.nodes.split_off(1);
     let query = "/db/query?level=linearizable";
     // Make each follower open a connection to the leader.
@@ -120,7 +120,7 @@ async fn reads_after_a_leader_crash_wait_for_the_next_leader() {
 #[tokio::test]
 async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
     // Use the default timeout, because detecting the loss takes three timeouts. Any node may be the leader.
-    let mut cluster = TestCluster::form_with(&["-raft-heartbeat-timeout=400ms"]).await;
+    let mut cluster = TestCluster::form().await;
     let mut gone = cluster.nodes.split_off(1);
     let [second, third] = &gone[..] else {
         panic!("two nodes")
@@ -351,7 +351,7 @@ async fn forwarding_timeout_is_an_unknown_outcome_only_for_writes() {
 
 #[tokio::test]
 async fn removed_leader_stops_raft_when_remove_shutdown_flag_is_set() {
-    let cluster = TestCluster::form_with(&["-raft-remove-shutdown", FAILOVER_FLAG]).await;
+    let cluster = TestCluster::form_with(&["-raft-remove-shutdown"]).await;
     let name = wait_for_leader_id(&cluster.nodes[0]).await;
     let position = ["n1", "n2", "n3"].iter().position(|known| *known == name).unwrap();
     let other = &cluster.nodes[(position + 1) % 3];

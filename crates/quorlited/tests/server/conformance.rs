@@ -94,11 +94,7 @@ fn run_scenario(scenario: Scenario) -> Result<()> {
 fn start_cluster(scenario: Scenario, flags: &[String]) -> Result<ProcessCluster> {
     match scenario {
         Scenario::SingleNode => ProcessCluster::start(1, flags),
-        Scenario::Follower => {
-            // The cases expect the leader not to change, even if a busy machine delays its heartbeats.
-            let stable_leader = ["-raft-heartbeat-timeout=10s", "-raft-commit-timeout=100ms"].map(str::to_owned);
-            ProcessCluster::start(3, &[&stable_leader, flags].concat())
-        }
+        Scenario::Follower => ProcessCluster::start(3, flags),
         Scenario::Leaderless => {
             let mut cluster = ProcessCluster::start(3, flags)?;
             cluster.kill_all_nodes_except(|cluster| cluster.wait_for_follower())?;

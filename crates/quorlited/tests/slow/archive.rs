@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use hyper::Method;
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration that stores the log archive in a local directory, and returns its path. `extra_fields`
@@ -262,7 +262,7 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
         "{output}"
     );
     let config = write_archive_config(&temp_dir, &format!(r#""key_file": "{key}","#));
-    let args = ["-auto-backup", config.to_str().unwrap(), FAILOVER_FLAG];
+    let args = ["-auto-backup", config.to_str().unwrap()];
     let cluster = TestCluster::form_with(&args).await;
     cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE t(id INTEGER PRIMARY KEY)"]"#)

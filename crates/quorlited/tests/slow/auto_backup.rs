@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
 /// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
@@ -35,7 +35,7 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     let (temp_dir, _) = temp_data_dir();
     let bucket = TestBucket::start().await;
     let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "no_compress": true,"#);
-    let args = ["-auto-backup", path.to_str().unwrap(), FAILOVER_FLAG];
+    let args = ["-auto-backup", path.to_str().unwrap()];
     let mut cluster = TestCluster::form_with(&args).await;
     bucket.fail_uploads(Some(Fault::Hang), 1);
     let written = cluster.nodes[1]

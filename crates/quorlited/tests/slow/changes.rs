@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, run_quorlited, temp_data_dir};
 use crate::support::streams::JsonLineStream;
 
@@ -228,7 +228,7 @@ async fn new_leader_delivers_pending_changes() {
     let sink = TestWebhook::start(WebhookMode::Healthy).await;
     let (temp_dir, _) = temp_data_dir();
     let config = write_cdc_config(temp_dir.path(), &sink, "5s");
-    let args = ["-cdc-config", config.as_str(), FAILOVER_FLAG];
+    let args = ["-cdc-config", config.as_str()];
     let cluster = TestCluster::form_with(&args).await;
     let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")

@@ -5,7 +5,6 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::auto_backup::wait_until;
-use crate::support::cluster::FAILOVER_FLAGS;
 use crate::support::server::{Addresses, TestServer, temp_data_dir};
 
 /// How long the leader waits for a member to respond before it lets a joining node replace that member.
@@ -50,9 +49,9 @@ async fn try_copying_a_running_node() -> bool {
     let [b_dir, c_dir, copied] = ["b", "c", "c2"].map(|name| temp_dir.path().join(name));
     let [a_at, b_at, c_at] = [Addresses::free(), Addresses::free(), Addresses::free()];
     let join = ["-join", a_at.raft.as_str()];
-    let a = TestServer::spawn(&a_dir, &a_at, &[&["-node-id", "A"], &FAILOVER_FLAGS[..]].concat());
+    let a = TestServer::spawn(&a_dir, &a_at, &["-node-id", "A"]);
     a.wait_ready().await;
-    let args = |name: &'static str| [&["-node-id", name], &join[..], &FAILOVER_FLAGS].concat();
+    let args = |name: &'static str| [&["-node-id", name], &join[..]].concat();
     let b = TestServer::spawn(&b_dir, &b_at, &args("B"));
     b.wait_ready().await;
     let c = TestServer::spawn(&c_dir, &c_at, &args("C"));
@@ -89,7 +88,7 @@ async fn try_copying_a_running_node() -> bool {
     let written = a.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
     assert!(!written.contains("error"), "{written}");
     a.send_signal("KILL");
-    let b = TestServer::spawn(&b_dir, &b_at, &[&["-node-id", "B"], &FAILOVER_FLAGS[..]].concat());
+    let b = TestServer::spawn(&b_dir, &b_at, &["-node-id", "B"]);
     b.wait_ready().await;
     let rows = b
         .get("/db/query?level=linearizable&q=SELECT%20count(*)%20FROM%20t")

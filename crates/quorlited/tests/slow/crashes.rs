@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use hyper::Method;
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::extension::compile_extension;
 use crate::support::server::{Addresses, TestServer, temp_data_dir};
 
@@ -103,7 +103,7 @@ async fn write_is_rejected_after_crashing_the_node_twice() {
 #[tokio::test]
 async fn crashing_write_affects_only_the_leader() {
     let library = CrashingExtension::new();
-    let args = [&library.args()[..], &[FAILOVER_FLAG]].concat();
+    let args = library.args();
     let mut cluster = TestCluster::form_with(&args).await;
     let dir = cluster.dir(0);
     let leader = &mut cluster.nodes[0];

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::auto_backup::write_backup_config;
-use crate::support::cluster::FAILOVER_FLAGS;
 use crate::support::server::write_users_file;
 use crate::support::server::{Addresses, TestServer, temp_data_dir};
 use fake_bucket::TestBucket;
@@ -68,9 +67,7 @@ async fn wait_for_cluster(nodes: &[TestServer]) -> String {
 /// the fourth node starts, to make that node discoverable (e.g. by adding a DNS record).
 async fn run_cluster_lifecycle(mut machines: [Machine; 4], grow: impl FnOnce()) {
     // An unplanned election would fail the write or the read below.
-    for machine in &mut machines {
-        machine.args.extend(FAILOVER_FLAGS.map(str::to_owned));
-    }
+    for machine in &mut machines {}
     let [first, second, third, fourth] = &machines;
     let mut nodes = Vec::from([first, second, third].map(Machine::start));
     let id = wait_for_cluster(&nodes).await;

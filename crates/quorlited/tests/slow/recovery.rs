@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::support::cluster::{FAILOVER_FLAG, TestCluster};
+use crate::support::cluster::TestCluster;
 use crate::support::server::write_users_file;
 use crate::support::server::{Addresses, TestServer, assert_same_content, run_quorlited, temp_data_dir};
 
@@ -189,7 +189,7 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
 
 #[tokio::test]
 async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
-    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
+    let mut cluster = TestCluster::form().await;
     let create = r#"["CREATE TABLE t AS SELECT 250 AS a"]"#;
     cluster.nodes[0].post_text("/db/execute", create).await;
     assert_same_content(&cluster.nodes).await;
@@ -220,7 +220,7 @@ async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
 
 #[tokio::test]
 async fn existing_member_can_restart_while_its_join_target_is_down() {
-    let mut cluster = TestCluster::form_with(&[FAILOVER_FLAG]).await;
+    let mut cluster = TestCluster::form().await;
     for place in [0, 2] {
         cluster.nodes[place].send_signal("KILL");
         cluster.nodes[place].wait_for_exit().await;

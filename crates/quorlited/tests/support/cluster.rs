@@ -4,17 +4,6 @@ use tokio_rustls::TlsConnector;
 
 use super::server::{Addresses, TestServer, temp_data_dir};
 
-/// Flags that keep the first node of a [`TestCluster`] the leader. With the default timeout, a busy machine can delay
-/// heartbeats for long enough to cause an election.
-const STABLE_LEADER_FLAGS: [&str; 2] = ["-raft-heartbeat-timeout=10s", "-raft-commit-timeout=100ms"];
-
-/// A flag for tests that stop the leader and wait for an election. The timeout still tolerates a stall of several
-/// seconds, both before the leader is stopped and while a request waits for the next leader.
-pub const FAILOVER_FLAG: &str = "-raft-heartbeat-timeout=4s";
-
-/// Like [`FAILOVER_FLAG`], for nodes that are not part of a [`TestCluster`]. Also keeps heartbeats frequent.
-pub const FAILOVER_FLAGS: [&str; 2] = [FAILOVER_FLAG, "-raft-commit-timeout=100ms"];
-
 /// Flags for a node whose join the test expects to be rejected. A single attempt is not enough, because it may time out
 /// before the rejection arrives.
 pub const QUICK_JOIN_FLAGS: [&str; 2] = ["-join-attempts=5", "-join-interval=10ms"];
@@ -44,7 +33,6 @@ impl TestCluster {
             tls,
             nodes: Vec::new(),
         };
-        let args = &[&STABLE_LEADER_FLAGS, args].concat()[..];
         for name in ["n1", "n2", "n3"] {
             let node = match cluster.nodes.first() {
                 None => cluster.spawn_node(name, args),

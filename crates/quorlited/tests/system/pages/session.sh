@@ -86,13 +86,8 @@ stream() {
   kill "$process"
 }
 
-# Flags that prevent an unplanned election when a busy machine delays heartbeats. They also give a planned election more
-# time to finish before waiting requests fail.
-SLOW_ELECTIONS='-raft-heartbeat-timeout=4s -raft-commit-timeout=100ms'
-
 # Starts a three-node cluster with HTTP ports 4001, 4011 and 4021, and Raft ports 4002, 4012 and 4022.
 three_nodes() {
-  set -- $SLOW_ELECTIONS "$@"
   quorlited -node-id n1 "$@" data1
   quorlited -node-id n2 -http-addr localhost:4011 -raft-addr localhost:4012 -join localhost:4002 "$@" data2
   quorlited -node-id n3 -http-addr localhost:4021 -raft-addr localhost:4022 -join localhost:4002 "$@" data3
@@ -111,9 +106,8 @@ cargo() {
   mkdir -p target/release
   case $* in
     'run --release -- '*)
-      printf '#!/bin/sh\nexec "%s" %s "$@"\n' "$(type -P quorlited)" "$SLOW_ELECTIONS" >target/release/quorlited
-      chmod +x target/release/quorlited
-      quorlited $SLOW_ELECTIONS "${@:4}"
+      ln -sf "$(type -P quorlited)" target/release/
+      quorlited "${@:4}"
       ;;
     'build --release') ln -sf "$(type -P quorlited)" "$(type -P quorlite)" target/release/ ;;
     *)
