@@ -10,14 +10,16 @@
 //!
 //! Invariants:
 //! * A certificate and its key are reloaded when their files change. An invalid pair never replaces a valid one.
+//! * A CA bundle is reloaded in the same way. No TLS session from before the reload is resumed, because resumption
+//!   skips certificate verification.
 //! * A peer must prove possession of its certificate's private key, even if certificate verification is disabled.
 
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -56,6 +58,10 @@ const EXPIRY_WARNING_THRESHOLD: Duration = Duration::from_hours(30 * 24);
 
 /// Interval between certificate expiry warnings.
 const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_hours(24);
+
+/// Maximum size of a TLS record between nodes. A record can be decrypted only when it is complete, so the default of 16
+/// KiB would hide the progress of a transfer over a slow link.
+const INTER_NODE_RECORD_BYTES_MAX: usize = 4096;
 
 /// An error in the TLS configuration.
 #[derive(Debug, thiserror::Error)]
@@ -129,14 +135,14 @@ pub enum ServerVerification {
 /// Performs the TLS handshake on accepted connections. Clones share the certificate.
 #[derive(Clone, Debug)]
 pub struct Acceptor {
-    config: Arc<ServerConfig>,
+    config: Arc<ReloadingConfig<ServerConfig>>,
     certificate: Arc<Certificate>,
 }
 
 /// Performs the TLS handshake on connections to other nodes.
 #[derive(Clone, Debug)]
 pub struct Connector {
-    config: Arc<ClientConfig>,
+    config: Arc<ReloadingConfig<ClientConfig>>,
     /// The name that a server's certificate must be valid for, or `None` to use the dialed host.
     name: Option<ServerName<'static>>,
 }
@@ -145,38 +151,61 @@ impl TlsOptions {
     /// Creates an acceptor that offers `protocols` through ALPN, in order of preference. Pass an empty list if the port
     /// has only one protocol.
     pub fn create_acceptor(&self, protocols: &[&str]) -> Result<Acceptor, Error> {
-        let clients = self
-            .load_trust_store(self.verifies_clients)?
-            .filter(|_| self.verifies_clients);
-        self.build_acceptor(Certificate::open(&self.cert, &self.key)?, clients, protocols)
+        let authorities = self.load_authorities(self.verifies_clients)?;
+        let certificate = Certificate::open(&self.cert, &self.key)?;
+        let protocols: Vec<_> = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+        self.build_acceptor(certificate, authorities, move |config| {
+            config.alpn_protocols.clone_from(&protocols)
+        })
     }
 
     /// Creates the acceptor and the connector for inter-node TLS. Both present the same certificate.
     pub fn create_inter_node_tls(&self, verification: &ServerVerification) -> Result<(Acceptor, Connector), Error> {
         let certificate = Certificate::open(&self.cert, &self.key)?;
         let verifies_servers = *verification != ServerVerification::Disabled;
-        let authorities = self.load_trust_store(self.verifies_clients || verifies_servers)?;
-        let clients = authorities.clone().filter(|_| self.verifies_clients);
-        let servers = authorities.filter(|_| verifies_servers);
+        let authorities = self.load_authorities(self.verifies_clients || verifies_servers)?;
+        let servers = authorities.clone().filter(|_| verifies_servers);
         let connector = Connector::new(Arc::clone(&certificate), servers, verification)?;
-        Ok((self.build_acceptor(certificate, clients, &[])?, connector))
+        let limit_records = |config: &mut ServerConfig| config.max_fragment_size = Some(INTER_NODE_RECORD_BYTES_MAX);
+        Ok((self.build_acceptor(certificate, authorities, limit_records)?, connector))
     }
 
     /// Loads the trusted CAs. A configured CA file is always read and validated. Without one, the system's CAs are
     /// loaded only if `verifies_peers` is true.
-    fn load_trust_store(&self, verifies_peers: bool) -> Result<Option<Arc<TrustStore>>, Error> {
-        Ok(match &self.ca {
-            Some(path) => Some(Arc::new(TrustStore::read(path)?)),
-            None => verifies_peers.then(|| Arc::new(TrustStore::from_system())),
-        })
+    fn load_authorities(&self, verifies_peers: bool) -> Result<Option<LoadedAuthorities>, Error> {
+        let version = self.ca.as_deref().and_then(file_version);
+        let trust_store = match &self.ca {
+            Some(path) => TrustStore::read(path)?,
+            None if verifies_peers => TrustStore::from_system(),
+            None => return Ok(None),
+        };
+        Ok(Some(LoadedAuthorities {
+            trust_store: Arc::new(trust_store),
+            path: self.ca.clone(),
+            version,
+        }))
     }
 
     fn build_acceptor(
         &self,
         certificate: Arc<Certificate>,
-        clients: Option<Arc<TrustStore>>,
-        protocols: &[&str],
+        authorities: Option<LoadedAuthorities>,
+        customize: impl Fn(&mut ServerConfig) + Send + Sync + 'static,
     ) -> Result<Acceptor, Error> {
+        let (options, presented) = (self.clone(), Arc::clone(&certificate));
+        let config = ReloadingConfig::new(authorities.filter(|_| self.verifies_clients), move |clients| {
+            let mut config = options.build_server_config(Arc::clone(&presented), clients)?;
+            customize(&mut config);
+            Ok(config)
+        })?;
+        Ok(Acceptor { config, certificate })
+    }
+
+    fn build_server_config(
+        &self,
+        certificate: Arc<Certificate>,
+        clients: Option<Arc<TrustStore>>,
+    ) -> Result<ServerConfig, Error> {
         let builder = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(|source| self.unusable_certificate_error(source))?;
@@ -187,12 +216,7 @@ impl TlsOptions {
             }
             None => builder.with_no_client_auth(),
         };
-        let mut config = builder.with_cert_resolver(Arc::<Certificate>::clone(&certificate));
-        config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
-        Ok(Acceptor {
-            config: Arc::new(config),
-            certificate,
-        })
+        Ok(builder.with_cert_resolver(certificate))
     }
 
     fn unusable_certificate_error(&self, source: rustls::Error) -> Error {
@@ -209,19 +233,25 @@ impl Acceptor {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await
+        TlsAcceptor::from(self.config.reload_if_changed()).accept(socket).await
     }
 
     /// Returns how many times the certificate was loaded.
     pub fn load_count(&self) -> u64 {
         self.certificate.load_count()
     }
+
+    /// Returns when the certificate that the next handshake would present expires, in seconds since the Unix epoch.
+    /// Returns `None` if that is unknown, e.g. for an X.509 version 1 certificate.
+    pub fn certificate_expires_at_s(&self) -> Option<u64> {
+        Some(expires_at_s(&self.certificate.reload_if_changed())).filter(|at| *at != u64::MAX)
+    }
 }
 
 impl Connector {
     fn new(
         certificate: Arc<Certificate>,
-        servers: Option<Arc<TrustStore>>,
+        servers: Option<LoadedAuthorities>,
         verification: &ServerVerification,
     ) -> Result<Self, Error> {
         let name = match verification {
@@ -230,19 +260,20 @@ impl Connector {
             }
             ServerVerification::Disabled | ServerVerification::DialedHost => None,
         };
-        let config = ClientConfig::builder_with_provider(crypto_provider())
-            .with_safe_default_protocol_versions()
-            .map_err(|source| Error::Unusable {
-                path: certificate.path().to_owned(),
-                source,
-            })?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(PeerVerifier::new(servers, None)))
-            .with_client_cert_resolver(certificate);
-        Ok(Self {
-            config: Arc::new(config),
-            name,
-        })
+        let config = ReloadingConfig::new(servers, move |servers| {
+            let mut config = ClientConfig::builder_with_provider(crypto_provider())
+                .with_safe_default_protocol_versions()
+                .map_err(|source| Error::Unusable {
+                    path: certificate.path().to_owned(),
+                    source,
+                })?
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(PeerVerifier::new(servers, None)))
+                .with_client_cert_resolver(Arc::<Certificate>::clone(&certificate));
+            config.max_fragment_size = Some(INTER_NODE_RECORD_BYTES_MAX);
+            Ok(config)
+        })?;
+        Ok(Self { config, name })
     }
 
     /// Performs the TLS handshake on a connection to `address` (`host:port`).
@@ -251,7 +282,74 @@ impl Connector {
             Some(name) => name.clone(),
             None => parse_server_name(address)?,
         };
-        TlsConnector::from(Arc::clone(&self.config)).connect(name, socket).await
+        TlsConnector::from(self.config.reload_if_changed())
+            .connect(name, socket)
+            .await
+    }
+}
+
+/// The CAs that were loaded at startup.
+#[derive(Clone)]
+struct LoadedAuthorities {
+    trust_store: Arc<TrustStore>,
+    /// The CA bundle, or `None` for the system's CAs.
+    path: Option<PathBuf>,
+    /// The version of the bundle just before it was read.
+    version: Option<FileVersion>,
+}
+
+/// Builds a rustls configuration that trusts the given CAs, or that does not verify peers.
+type BuildConfigFn<C> = dyn Fn(Option<Arc<TrustStore>>) -> Result<C, Error> + Send + Sync;
+
+/// A rustls configuration that is rebuilt when its CA bundle changes. Rebuilding also empties the session cache.
+struct ReloadingConfig<C> {
+    ca: Option<PathBuf>,
+    build: Box<BuildConfigFn<C>>,
+    /// The configuration, and the version of the bundle at the last load attempt, successful or not.
+    current: Mutex<(Arc<C>, Option<FileVersion>)>,
+}
+
+impl<C> ReloadingConfig<C> {
+    fn new(
+        authorities: Option<LoadedAuthorities>,
+        build: impl Fn(Option<Arc<TrustStore>>) -> Result<C, Error> + Send + Sync + 'static,
+    ) -> Result<Arc<Self>, Error> {
+        let (trust_store, ca, version) = match authorities {
+            Some(loaded) => (Some(loaded.trust_store), loaded.path, loaded.version),
+            None => (None, None, None),
+        };
+        Ok(Arc::new(Self {
+            ca,
+            current: Mutex::new((Arc::new(build(trust_store)?), version)),
+            build: Box::new(build),
+        }))
+    }
+
+    /// Returns the configuration for the next handshake.
+    fn reload_if_changed(&self) -> Arc<C> {
+        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let (config, version) = &mut *current;
+        if let Some(path) = &self.ca
+            && let found = file_version(path)
+            && std::mem::replace(version, found) != found
+        {
+            match TrustStore::read(path).and_then(|trust_store| (self.build)(Some(Arc::new(trust_store)))) {
+                Ok(rebuilt) => {
+                    info!(ca = %path.display(), "reloaded CA bundle");
+                    *config = Arc::new(rebuilt);
+                }
+                Err(error) => warn!(%error, "could not reload CA bundle; keeping the previous bundle"),
+            }
+        }
+        Arc::clone(config)
+    }
+}
+
+impl<C> fmt::Debug for ReloadingConfig<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ReloadingConfig")
+            .field("ca", &self.ca)
+            .finish_non_exhaustive()
     }
 }
 

@@ -7,7 +7,10 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::{Just, any, prop_oneof, proptest};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
+use tokio_rustls::TlsStream;
 
 use super::sockets::{TestListener, make_shared_secrets, make_transport, with_timeout};
 use crate::connection::{Dial as _, PeerListener, TcpTransport};
@@ -244,5 +247,74 @@ async fn tls_on_one_side_only_is_reported() {
     for (port, transport) in [(&plain, &through_tls), (&secure, &make_transport())] {
         let error = transport.dial(&port.address, Channel::Control).await.unwrap_err();
         assert!(error.to_string().contains("only one of the two uses TLS"), "{error}");
+    }
+}
+
+/// Creates a directory with a new self-signed certificate. Returns options that require mutual TLS with the CA bundle
+/// in that directory, which trusts only that certificate, and the certificate in PEM format.
+fn make_self_signed_node(dir: &Path) -> (TlsOptions, String) {
+    std::fs::create_dir(dir).unwrap();
+    let pair = KeyPair::generate().unwrap();
+    let params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    let pem = params.self_signed(&pair).unwrap().pem();
+    std::fs::write(dir.join("ca"), &pem).unwrap();
+    let options = TlsOptions {
+        ca: Some(dir.join("ca")),
+        verifies_clients: true,
+        ..write_cert_and_key(dir, [&pem, &pair.serialize_pem()])
+    };
+    (options, pem)
+}
+
+#[tokio::test]
+async fn ca_bundles_are_reloaded_on_both_sides() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, server_pem) = make_self_signed_node(&dir.path().join("server"));
+    let (client, client_pem) = make_self_signed_node(&dir.path().join("client"));
+    let (acceptor, _) = server.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
+    let (_, connector) = client.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
+    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::default(), make_shared_secrets()).await;
+    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), Arc::default());
+    let transport = make_transport().with_tls(Some(connector));
+    let both = format!("{server_pem}{client_pem}");
+    for (step, (changed, bundle, is_accepted)) in [
+        (&client, both.as_str(), false),
+        (&server, &both, true),
+        // An invalid bundle does not replace a valid one.
+        (&server, "invalid", true),
+        (&client, "", true),
+        // Resuming an earlier session must not bypass the removal of a CA.
+        (&server, &server_pem, false),
+        (&server, &both, true),
+        (&client, &client_pem, false),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        std::fs::write(changed.ca.as_ref().unwrap(), bundle).unwrap();
+        let dialed = transport.dial(&port.address, Channel::Control).await;
+        assert_eq!(dialed.is_ok(), is_accepted, "step {step}: {dialed:?}");
+    }
+}
+
+#[tokio::test]
+async fn records_between_nodes_are_small_in_both_directions() {
+    let dir = tempfile::tempdir().unwrap();
+    let (options, _) = make_self_signed_node(&dir.path().join("node"));
+    let (acceptor, connector) = options.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let dialed = TcpStream::connect(&address).await.unwrap();
+    let accepted = listener.accept().await.unwrap().0;
+    let (client, server) = tokio::join!(connector.connect(&address, dialed), acceptor.accept(accepted));
+    let mut streams = [TlsStream::from(client.unwrap()), TlsStream::from(server.unwrap())];
+    for _ in 0..2 {
+        let [sender, receiver] = &mut streams;
+        sender.write_all(&[7; 10_000]).await.unwrap();
+        sender.flush().await.unwrap();
+        // The buffer contains one decrypted record at a time.
+        let record_bytes = with_timeout(receiver.fill_buf()).await.unwrap().len();
+        assert!((1..=4096).contains(&record_bytes), "{record_bytes}");
+        streams.reverse();
     }
 }
