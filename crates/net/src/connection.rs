@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  accept ──► unauthenticated slot ──► TLS, handshake ─┬─ authenticated ──► member slot ──► frames
-//!             (at most 5 s)                            ├─ admission channel ──► frames, for the rest of the 5 s
+//!             (at most 30 s)                           ├─ admission channel ──► frames, for the rest of the 30 s
 //!                                                      └─ otherwise ──► closed
 //!
 //!  Duplex.tx ──queue──► write_frames: all queued frames in one vectored write ──► socket
@@ -38,19 +38,20 @@ use tokio::time::timeout_at;
 use tracing::{debug, warn};
 
 use crate::frame::{self, ConnectionError, FrameDecoder, Hello};
+use crate::resolver::Resolver;
 use crate::secret::{self, FrameKeys, NodeSecrets, PendingProof};
 use crate::{
     BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, DeliveryProgress, Duplex, ListenerCounters,
-    QUEUED_FRAMES_MAX, increment_counter, tls,
+    PROGRESS_TIMEOUT_MIN, QUEUED_FRAMES_MAX, increment_counter, tls,
 };
 
-/// Idle time before the first TCP keepalive probe, and the interval between probes. The connection is closed after
-/// three probes without a response.
+/// Idle time before the first TCP keepalive probe, and the interval between probes. On Linux, `TCP_USER_TIMEOUT`
+/// determines when the connection is closed (see [`configure_socket`]). Elsewhere, it is closed after three probes
+/// without a response.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long sent data may remain unacknowledged before the kernel closes the connection (the `TCP_USER_TIMEOUT` socket
-/// option).
-const TCP_USER_TIMEOUT: Duration = Duration::from_secs(15);
+/// Upper limit of the `TCP_USER_TIMEOUT` socket option. The kernel rejects values above 24 days.
+const TCP_USER_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
 /// Default limit on the number of authenticated connections. Further connections are closed and counted in
 /// [`ListenerCounters::conn_rejected`].
@@ -59,11 +60,12 @@ pub const CONNECTIONS_MAX: usize = 512;
 /// Maximum number of unauthenticated connections, including connections that are still in the handshake.
 ///
 /// At the limit, a new connection evicts the oldest connection of the IP address that has the most connections. Cluster
-/// members are unlikely to be evicted, because their handshake takes only a few milliseconds.
+/// members are unlikely to be evicted, because each has only a few handshakes in progress.
 const UNAUTHENTICATED_CONNECTIONS_MAX: usize = 64;
 
-/// Maximum lifetime of an unauthenticated connection.
-const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum lifetime of an unauthenticated connection. A join request needs four round trips with TLS, and a host name
+/// lookup on the leader. The limit leaves room for retransmissions if these take 1 s each and 5 s, respectively.
+const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Minimum interval between identical warnings about rejected connections. A rejected peer retries many times per
 /// second, which would otherwise flood the log.
@@ -104,12 +106,26 @@ pub trait Dial: fmt::Debug + Send + Sync + 'static {
 
     /// Sets the cluster ID for future handshakes. Transports without a handshake ignore it.
     fn set_cluster_id(&self, _cluster: u64) {}
+
+    /// Checks that the host in `address` can be resolved, or has a last known address. Transports without host names
+    /// accept every address.
+    fn check_resolvable<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Returns the [`progress_timeout`](crate::progress_timeout) of the network that this transport uses.
+    fn progress_timeout(&self) -> Duration {
+        PROGRESS_TIMEOUT_MIN
+    }
 }
 
 /// Opens TCP connections to other nodes. Host names are resolved on every dial, so a peer's IP address may change.
+/// While DNS is slow or down, the last known address is used. Clones share these addresses.
 #[derive(Clone, Debug)]
 pub struct TcpTransport {
     dial_timeout: Duration,
+    progress_timeout: Duration,
+    resolver: Resolver,
     bulk: BulkRuntime,
     cluster: ClusterId,
     tls: Option<tls::Connector>,
@@ -117,10 +133,13 @@ pub struct TcpTransport {
 }
 
 impl TcpTransport {
-    /// Creates a transport that authenticates with `secrets`. `dial_timeout` covers both connecting and the handshake.
+    /// Creates a transport that authenticates with `secrets`. `dial_timeout` covers the host name lookup, connecting
+    /// and the handshake.
     pub fn new(dial_timeout: Duration, bulk: BulkRuntime, secrets: NodeSecrets) -> Self {
         Self {
             dial_timeout,
+            progress_timeout: PROGRESS_TIMEOUT_MIN,
+            resolver: Resolver::from_system(),
             bulk,
             cluster: ClusterId::default(),
             tls: None,
@@ -138,9 +157,37 @@ impl TcpTransport {
         Self { tls, ..self }
     }
 
+    /// Sets the [`progress_timeout`](crate::progress_timeout), from which the TCP timeouts are derived.
+    pub fn with_progress_timeout(self, progress_timeout: Duration) -> Self {
+        Self {
+            progress_timeout,
+            ..self
+        }
+    }
+
+    /// Connects to the first of `addresses` that accepts a TCP connection.
+    ///
+    /// Each attempt has a short timeout, 4 s by default. The kernel doubles the delay between SYN retransmissions, so a
+    /// long attempt that started during a partition would be slow to detect the end of the partition.
+    async fn connect_to_any(&self, addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+        let mut last_error = io::ErrorKind::AddrNotAvailable.into();
+        for address in addresses {
+            match tokio::time::timeout(self.progress_timeout / 5 * 2, TcpStream::connect(address)).await {
+                Ok(Ok(socket)) => return Ok(socket),
+                Ok(Err(error)) => last_error = error,
+                Err(_) => {
+                    let text = format!("could not connect to {address}: timed out");
+                    last_error = io::Error::new(io::ErrorKind::TimedOut, text);
+                }
+            }
+        }
+        Err(last_error)
+    }
+
     async fn open_connection(&self, address: &str, channel: Channel) -> Result<Duplex, ConnectionError> {
-        let mut socket = TcpStream::connect(address).await?;
-        configure_socket(&socket)?;
+        let connect = |addresses| self.connect_to_any(addresses);
+        let mut socket = self.resolver.connect(address, connect).await?;
+        configure_socket(&socket, self.progress_timeout)?;
         let Some(tls) = &self.tls else {
             let keys = self.handshake(&mut socket, channel).await?;
             let (reader, writer) = socket.into_split();
@@ -201,6 +248,14 @@ impl Dial for TcpTransport {
     fn set_cluster_id(&self, cluster: u64) {
         self.cluster.set(cluster);
     }
+
+    fn check_resolvable<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(self.resolver.check_resolvable(address))
+    }
+
+    fn progress_timeout(&self) -> Duration {
+        self.progress_timeout
+    }
 }
 
 /// Classifies an error that occurred before the peer's hello arrived.
@@ -243,6 +298,7 @@ pub struct PeerListener {
 /// State that is shared by all connections of a listener.
 #[derive(Clone, Debug)]
 struct ListenerState {
+    progress_timeout: Duration,
     bulk: BulkRuntime,
     counters: Arc<ListenerCounters>,
     cluster: ClusterId,
@@ -269,6 +325,7 @@ impl PeerListener {
         Ok(Self {
             socket,
             state: ListenerState {
+                progress_timeout: PROGRESS_TIMEOUT_MIN,
                 bulk,
                 counters,
                 cluster: ClusterId::default(),
@@ -290,6 +347,12 @@ impl PeerListener {
     /// Enables TLS for all connections, or disables it if `tls` is `None`.
     pub fn with_tls(mut self, tls: Option<tls::Acceptor>) -> Self {
         self.state.tls = tls;
+        self
+    }
+
+    /// Sets the [`progress_timeout`](crate::progress_timeout), from which the TCP timeouts are derived.
+    pub fn with_progress_timeout(mut self, progress_timeout: Duration) -> Self {
+        self.state.progress_timeout = progress_timeout;
         self
     }
 
@@ -387,7 +450,7 @@ impl ListenerState {
         slot: UnauthenticatedSlot,
         accept: impl Fn(Channel, Duplex),
     ) -> Result<(), ConnectionError> {
-        configure_socket(&socket)?;
+        configure_socket(&socket, self.progress_timeout)?;
         let Some(tls) = &self.tls else {
             let handshake_result = slot.run(self.handshake(&mut socket)).await;
             let (channel, queues, slot) = self.establish_connection(handshake_result, slot, accept)?;
@@ -596,8 +659,9 @@ pub(crate) async fn read_hello<R: AsyncRead + Unpin>(reader: &mut R) -> Result<H
     Hello::decode(&bytes)
 }
 
-/// Disables Nagle's algorithm, and enables the timeouts that detect a dead peer.
-fn configure_socket(socket: &TcpStream) -> io::Result<()> {
+/// Disables Nagle's algorithm, and enables the timeouts that detect a dead peer. The kernel closes the connection if
+/// sent data remains unacknowledged for 1.5 times `progress_timeout` (the `TCP_USER_TIMEOUT` socket option).
+fn configure_socket(socket: &TcpStream, progress_timeout: Duration) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let keepalive = TcpKeepalive::new()
         .with_time(KEEPALIVE_INTERVAL)
@@ -606,7 +670,7 @@ fn configure_socket(socket: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(socket);
     socket.set_tcp_keepalive(&keepalive)?;
     #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(TCP_USER_TIMEOUT))?;
+    socket.set_tcp_user_timeout(Some((progress_timeout / 2 * 3).min(TCP_USER_TIMEOUT_MAX)))?;
     Ok(())
 }
 

@@ -24,6 +24,7 @@
 pub mod connection;
 pub mod frame;
 pub mod http_client;
+mod resolver;
 pub mod secret;
 pub mod tls;
 
@@ -63,6 +64,16 @@ const LISTEN_BACKLOG: u32 = 1024;
 /// Idle time before the first TCP keepalive probe, and the interval between probes.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
+/// Lower limit of [`progress_timeout`].
+pub const PROGRESS_TIMEOUT_MIN: Duration = Duration::from_secs(10);
+
+/// Returns how long an exchange with another node may make no progress before it fails. The timeouts for dialing and
+/// for cluster formation are multiples of this value, so raising `-raft-heartbeat-timeout` (`election_timeout`) raises
+/// them all.
+pub fn progress_timeout(election_timeout: Duration) -> Duration {
+    election_timeout.saturating_mul(5).max(PROGRESS_TIMEOUT_MIN)
+}
+
 /// The purpose of a connection. Each channel uses separate connections, so that a bulk transfer never delays a
 /// heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -79,7 +90,7 @@ pub enum Channel {
     /// information about a node. The `cluster` crate serves this channel, rather than the `store` crate.
     Service = 4,
     /// Join and bootstrap requests between nodes that do not share a cluster yet. This is the only channel that accepts
-    /// unauthenticated peers, whose connections are closed after a few seconds. The `cluster` crate serves this
+    /// unauthenticated peers, whose connections are closed after 30 seconds. The `cluster` crate serves this
     /// channel, rather than the store.
     Admission = 5,
 }

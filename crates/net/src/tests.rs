@@ -2,5 +2,6 @@
 
 mod frames;
 mod ports;
+mod resolver;
 mod sockets;
 mod tls;

@@ -350,6 +350,9 @@ async fn idle_connections_do_not_lock_out_peers() {
     // Authenticated connections survive, while unauthenticated connections are closed.
     member.tx.send(Bytes::from_static(b"still here")).await.unwrap();
     assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), "still here");
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(30)).await;
+    tokio::time::resume();
     for mut socket in silent {
         assert!(matches!(with_timeout(socket.read(&mut [0])).await, Ok(0) | Err(_)));
     }
@@ -393,5 +396,25 @@ async fn both_ends_see_the_progress_of_a_slow_frame() {
     for end in [&mut remote, &mut local] {
         with_timeout(end.delivery.wait_for_progress()).await;
         assert!(end.rx.is_empty(), "a receipt is not a frame");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn tcp_connect_has_a_shorter_timeout_than_the_dial() {
+    // Linux drops SYN packets while the accept queue is full, like a partitioned network.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
+    let listener = socket.listen(0).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let _queued = TcpStream::connect(&address).await.unwrap();
+    tokio::time::pause();
+    for (election_timeout_ms, expected_s) in [(500, 4), (5_000, 10)] {
+        let transport = TcpTransport::new(Duration::from_secs(30), Handle::current, make_shared_secrets())
+            .with_progress_timeout(crate::progress_timeout(Duration::from_millis(election_timeout_ms)));
+        let started = tokio::time::Instant::now();
+        let error = transport.dial(&address, Channel::Control).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+        assert_eq!(started.elapsed().as_secs(), expected_s);
     }
 }
