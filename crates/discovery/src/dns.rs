@@ -5,7 +5,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use cluster::search::TargetSource;
 use common::config_file::{ConfigObject, ConfigResult};
@@ -19,6 +19,10 @@ use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
 use service::Service;
 use service::counters::DiscoverySource;
+use tokio::task::JoinSet;
+
+/// Minimum timeout for a DNS query. With the usual 5 s, a name server that takes that long would never be usable.
+const QUERY_TIMEOUT_MIN: Duration = Duration::from_secs(8);
 
 /// The default for both the `name` and `service` settings. It matches rqlite's default.
 const DEFAULT_NAME: &str = "rqlite";
@@ -114,6 +118,7 @@ impl Dns {
         };
         let options: &mut ResolverOpts = builder.options_mut();
         options.cache_size = 0;
+        options.timeout = options.timeout.max(QUERY_TIMEOUT_MIN);
         // Use IPv6 only as a fallback. Otherwise a node with both an IPv4 and an IPv6 address would be counted twice.
         options.ip_strategy = LookupIpStrategy::Ipv4thenIpv6;
         builder.build()
@@ -129,17 +134,23 @@ impl Dns {
                 let resolver = self.build_resolver()?;
                 let lookup = resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?;
                 let (mut all, mut unresolved) = (Vec::new(), Vec::new());
+                // Resolve the hosts concurrently, so that a slow name server delays the result only once.
+                let mut lookups = JoinSet::new();
                 for record in lookup.answers() {
                     let RData::SRV(srv) = &record.data else { continue };
-                    let host = srv.target.to_string();
-                    match resolve_host(&resolver, &host, srv.port).await {
+                    let (resolver, host, port) = (resolver.clone(), srv.target.to_string(), srv.port);
+                    lookups.spawn(async move { (resolve_host(&resolver, &host, port).await, host, port) });
+                }
+                for (resolved, host, port) in lookups.join_all().await {
+                    match resolved {
                         Ok(found) => all.extend(found),
                         // Keep this host in the list even though its name did not resolve. A bootstrap needs more than
                         // half of the listed addresses, so shortening the list could let a minority of the nodes form a
                         // cluster.
-                        Err(_) => unresolved.push(format!("{}:{}", host.trim_end_matches('.'), srv.port)),
+                        Err(_) => unresolved.push(format!("{}:{port}", host.trim_end_matches('.'))),
                     }
                 }
+                unresolved.sort_unstable();
                 Ok(format_sorted_addresses(all).into_iter().chain(unresolved).collect())
             }
         }

@@ -32,8 +32,8 @@ const DEFAULT_CONSUL_ADDRESS: &str = "127.0.0.1:8500";
 /// The etcd configuration to use if `-disco-config` is not set.
 const DEFAULT_ETCD_CONFIG: &str = r#"{"endpoints": ["localhost:2379"]}"#;
 
-/// The default request timeout.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default request timeout. It includes the host name lookup, which alone may take 5 s.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a response body. The record that describes the leader has a few hundred bytes.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
