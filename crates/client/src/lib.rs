@@ -10,6 +10,7 @@ mod connection;
 mod nodes;
 mod retry;
 mod settings;
+mod timeout;
 
 pub use crate::connection::Connection;
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
@@ -17,3 +18,4 @@ pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError};
 pub use crate::settings::{
     ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError, split_host_port,
 };
+pub use crate::timeout::AdaptiveTimeout;

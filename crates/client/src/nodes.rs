@@ -3,32 +3,47 @@
 //! Configured nodes always stay in the pool. Other voters are discovered from the cluster's membership, and removed
 //! when they leave the cluster, because another cluster may reuse their addresses. A node that is merely reported as
 //! unreachable stays in the pool, because the reporting node may itself be partitioned.
+//!
+//! Timeouts start short, so that a client leaves a failed node quickly, and adapt to each node. For example, a node
+//! whose host name takes 5 s to resolve exceeds the connect timeout once, and then gets [`SLOW_CONNECT_TIMEOUT`].
 
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use reqwest::header::AUTHORIZATION;
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::settings::{ClientSettings, SettingsError};
+use crate::timeout::AdaptiveTimeout;
 
 #[cfg(test)]
 mod tests;
 
 /// The API path that lists all voters and read replicas. The `timeout` parameter limits how long the server waits for
-/// an unreachable member before it responds.
-pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=2s";
+/// an unreachable member before it responds. The first request to a member that is 1 s away takes 5 s with TLS.
+pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=7s";
 
-/// Health check timeout. When it expires, the node is marked unresponsive.
-const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+/// Health check timeout of a node that has responded quickly so far. When it expires, the node is marked unresponsive.
+const HEALTH_CHECK_TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// Upper limit of the health check timeout. An overdue check keeps waiting until then, because its late response
+/// measures the node's latency.
+const HEALTH_CHECK_TIMEOUT_MAX: Duration = Duration::from_secs(20);
+const INITIAL_HEALTH_CHECK_TIMEOUT: AdaptiveTimeout =
+    AdaptiveTimeout::new(HEALTH_CHECK_TIMEOUT_MIN, HEALTH_CHECK_TIMEOUT_MAX);
+/// Connect timeout for health checks, and for nodes that were recently slow. It allows for a host name lookup of 5 s,
+/// two round trips of 1 s, and retransmissions.
+const SLOW_CONNECT_TIMEOUT: Duration = Duration::from_secs(12);
+/// How long a node keeps [`SLOW_CONNECT_TIMEOUT`] after it was last slow.
+const SLOW_HOST_AGE_MAX: Duration = Duration::from_secs(300);
 /// Time between two health checks of a node. Detecting a frozen node takes up to this much longer than the timeout.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often [`NodePool::monitor`] retries an incomplete discovery and logs a change of the current node.
@@ -46,6 +61,8 @@ const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, wh
 /// The nodes of one cluster, each identified by its `HOST:PORT`, and an HTTP client to reach them.
 pub struct NodePool {
     http: reqwest::Client,
+    /// A client with [`SLOW_CONNECT_TIMEOUT`], which is created on first use.
+    slow_http: OnceLock<reqwest::Client>,
     connect_timeout: Duration,
     settings: Arc<ClientSettings>,
     nodes: watch::Sender<NodeList>,
@@ -60,6 +77,7 @@ impl NodePool {
     pub fn new(settings: ClientSettings, connect_timeout: Duration) -> Result<NodePool, SettingsError> {
         Ok(NodePool {
             http: settings.build_http_client(connect_timeout)?,
+            slow_http: OnceLock::new(),
             connect_timeout,
             nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts, 0)),
             settings: Arc::new(settings),
@@ -71,6 +89,7 @@ impl NodePool {
     pub fn with_own_connections(&self) -> Result<NodePool, SettingsError> {
         Ok(NodePool {
             http: self.settings.build_http_client(self.connect_timeout)?,
+            slow_http: OnceLock::new(),
             connect_timeout: self.connect_timeout,
             settings: Arc::clone(&self.settings),
             nodes: self.nodes.clone(),
@@ -100,7 +119,10 @@ impl NodePool {
 
     /// Starts a request with the configured credentials.
     pub fn request(&self, method: Method, url: &str) -> RequestBuilder {
-        let request = self.anonymous_request(method, url);
+        self.add_credentials(self.anonymous_request(method, url))
+    }
+
+    fn add_credentials(&self, request: RequestBuilder) -> RequestBuilder {
         match &self.settings.credentials {
             Some(credentials) => request.header(AUTHORIZATION, credentials.header_value()),
             None => request,
@@ -109,7 +131,50 @@ impl NodePool {
 
     /// Starts a request without the configured credentials.
     pub fn anonymous_request(&self, method: Method, url: &str) -> RequestBuilder {
-        self.http.request(method, url)
+        match self.has_slow_host(url) {
+            true => self.slow_http().request(method, url),
+            false => self.http.request(method, url),
+        }
+    }
+
+    /// Sends a request of this pool. If connecting times out, later requests to that node get a longer connect timeout.
+    pub async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
+        request.send().await.inspect_err(|error| {
+            if let Some(url) = error.url().filter(|_| error.is_connect() && error.is_timeout()) {
+                self.record_slow_host(url);
+            }
+        })
+    }
+
+    /// Returns how many nodes currently have the longer connect timeout; see [`Self::send`].
+    pub fn slow_host_count(&self) -> usize {
+        self.nodes
+            .borrow()
+            .slow_hosts
+            .values()
+            .filter(|at| is_recent(at))
+            .count()
+    }
+
+    fn has_slow_host(&self, url: &str) -> bool {
+        let slow_hosts = &self.nodes.borrow().slow_hosts;
+        let is_slow = |url: Url| slow_hosts.get(url.authority()).is_some_and(is_recent);
+        !slow_hosts.is_empty() && Url::parse(url).is_ok_and(is_slow)
+    }
+
+    fn record_slow_host(&self, url: &Url) {
+        self.nodes.send_modify(|nodes| {
+            nodes.slow_hosts.retain(|_, at| is_recent(at));
+            nodes.slow_hosts.insert(url.authority().to_owned(), Instant::now());
+        });
+    }
+
+    fn slow_http(&self) -> &reqwest::Client {
+        self.slow_http.get_or_init(|| {
+            // This fails only if a certificate file has become unusable since `self.http` was built from it.
+            let built = (self.settings).build_http_client(self.connect_timeout.max(SLOW_CONNECT_TIMEOUT));
+            built.unwrap_or_else(|_| self.http.clone())
+        })
     }
 
     /// Selects the next node after a request to `host` has failed, unless another node has been selected since.
@@ -132,7 +197,7 @@ impl NodePool {
     /// Checks whether the current node runs Quorlite. `/version` requires no permission, and rqlite does not have it.
     async fn check_is_quorlite(&self) -> bool {
         let request = self.request(Method::GET, &self.url(&self.current_host(), "version"));
-        let Ok(response) = request.timeout(HEALTH_CHECK_TIMEOUT).send().await else {
+        let Ok(response) = request.timeout(self.discovery_timeout()).send().await else {
             return false;
         };
         response.bytes().await.is_ok_and(|body| body.starts_with(b"Quorlite "))
@@ -196,8 +261,12 @@ impl NodePool {
     /// Checks the health of the nodes and refreshes the membership in a loop. Reports changes to `log`.
     pub async fn monitor(&self, log: impl Fn(&str)) -> Infallible {
         // Record the first results in the configured order, which selects the first node that is ready.
-        for (host, health) in join_all(self.hosts().into_iter().map(|host| self.check_health(host))).await {
-            self.nodes.send_if_modified(|nodes| nodes.record_health(&host, health));
+        let hosts = self.hosts();
+        let checks = hosts
+            .iter()
+            .map(|host| self.probe_health(host, HEALTH_CHECK_TIMEOUT_MIN));
+        for (host, health) in hosts.iter().zip(join_all(checks).await) {
+            self.nodes.send_if_modified(|nodes| nodes.record_health(host, health));
         }
         tokio::select! {
             never = self.run_health_checks() => never,
@@ -210,7 +279,7 @@ impl NodePool {
         let (mut last_report, mut last_status) = (Vec::new(), String::new());
         loop {
             if Instant::now() >= next_discovery
-                && let Some(members) = self.discover(HEALTH_CHECK_TIMEOUT).await
+                && let Some(members) = self.discover(self.discovery_timeout()).await
             {
                 // An unreachable voter is listed without a URL. If that voter's host is not known from an earlier
                 // refresh, repeat the discovery after the next health check instead of waiting for
@@ -239,6 +308,15 @@ impl NodePool {
             self.nodes
                 .send_if_modified(|nodes| !std::mem::replace(&mut nodes.is_initialized, true));
             tokio::time::sleep(STATUS_INTERVAL).await;
+        }
+    }
+
+    /// Returns the timeout for a discovery by [`Self::monitor`], which may need a new connection.
+    fn discovery_timeout(&self) -> Duration {
+        let host = self.current_host();
+        match self.has_slow_host(&self.url(&host, "")) {
+            true => self.health_check_timeout(&host).max(SLOW_CONNECT_TIMEOUT),
+            false => self.health_check_timeout(&host),
         }
     }
 
@@ -285,16 +363,56 @@ impl NodePool {
         }
     }
 
+    /// Checks the health of `host`. If the check is overdue, marks the node as unresponsive while the check continues.
     async fn check_health(&self, host: String) -> (String, Health) {
-        let request = self.request(Method::GET, &self.url(&host, "readyz"));
-        let health = match request.timeout(HEALTH_CHECK_TIMEOUT).send().await {
-            Ok(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
-            Ok(_) => Health::Ready,
-            Err(error) if error.is_timeout() => Health::Unresponsive,
-            Err(_) => Health::Unready,
+        let health = {
+            let mut probe = pin!(self.probe_health(&host, HEALTH_CHECK_TIMEOUT_MAX));
+            match tokio::time::timeout(self.health_check_timeout(&host), &mut probe).await {
+                Ok(health) => health,
+                Err(_) => {
+                    (self.nodes).send_if_modified(|nodes| nodes.record_health(&host, Health::Unresponsive));
+                    probe.await
+                }
+            }
         };
         (host, health)
     }
+
+    fn health_check_timeout(&self, host: &str) -> Duration {
+        let nodes = self.nodes.borrow();
+        let node = nodes.all.iter().find(|node| node.host == host);
+        node.map_or(HEALTH_CHECK_TIMEOUT_MIN, |node| node.timeout.current())
+    }
+
+    /// Requests `/readyz` from `host`, and records the latency of any response.
+    async fn probe_health(&self, host: &str, timeout: Duration) -> Health {
+        let request = self.add_credentials(self.slow_http().get(self.url(host, "readyz")));
+        let started = Instant::now();
+        let response = match request.timeout(timeout).send().await {
+            Ok(response) => response,
+            Err(error) if error.is_timeout() => return Health::Unresponsive,
+            Err(_) => return Health::Unready,
+        };
+        let latency = started.elapsed();
+        // A connection takes two round trips with TLS.
+        if 2 * latency > self.connect_timeout {
+            self.record_slow_host(response.url());
+        }
+        self.nodes.send_if_modified(|nodes| {
+            if let Some(node) = nodes.all.iter_mut().find(|node| node.host == host) {
+                node.timeout.record_latency(latency);
+            }
+            false
+        });
+        match response.status() {
+            StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
+            _ => Health::Ready,
+        }
+    }
+}
+
+fn is_recent(slow_at: &Instant) -> bool {
+    slow_at.elapsed() < SLOW_HOST_AGE_MAX
 }
 
 /// The result of a health check, from best to worst.
@@ -311,6 +429,17 @@ enum Health {
 struct Node {
     host: String,
     health: Health,
+    timeout: AdaptiveTimeout,
+}
+
+impl Node {
+    fn new(host: String) -> Node {
+        Node {
+            host,
+            health: Health::Ready,
+            timeout: INITIAL_HEALTH_CHECK_TIMEOUT,
+        }
+    }
 }
 
 /// The nodes in failover order, and their health.
@@ -321,6 +450,8 @@ pub(crate) struct NodeList {
     pub current: usize,
     /// The hosts of the cluster's voters, by node ID.
     voter_hosts: HashMap<String, String>,
+    /// When each node was last slow to connect or respond, by the authority of its URL.
+    slow_hosts: HashMap<String, Instant>,
     /// A log index that the cluster has reached, and when it was fetched.
     log_index: Option<(u64, Instant)>,
     /// Whether a node has identified itself as Quorlite.
@@ -331,14 +462,11 @@ pub(crate) struct NodeList {
 
 impl NodeList {
     pub fn new(hosts: &[String], current: usize) -> NodeList {
-        let ready = |host: &String| Node {
-            host: host.clone(),
-            health: Health::Ready,
-        };
         NodeList {
-            all: hosts.iter().map(ready).collect(),
+            all: hosts.iter().cloned().map(Node::new).collect(),
             current,
             voter_hosts: HashMap::new(),
+            slow_hosts: HashMap::new(),
             log_index: None,
             is_quorlite: false,
             is_initialized: false,
@@ -389,11 +517,10 @@ impl NodeList {
             }
         }
         let current = self.current_host().to_owned();
-        let mut known: HashMap<String, Health> = self.all.drain(..).map(|node| (node.host, node.health)).collect();
+        let mut known: HashMap<String, Node> = self.all.drain(..).map(|node| (node.host.clone(), node)).collect();
         for host in hosts {
             if self.all.iter().all(|node| node.host != host) {
-                let health = known.remove(&host).unwrap_or(Health::Ready);
-                self.all.push(Node { host, health });
+                self.all.push(known.remove(&host).unwrap_or_else(|| Node::new(host)));
             }
         }
         self.current = self.all.iter().position(|node| node.host == current).unwrap_or(0);

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 
 use crate::arguments::{ConnectionArguments, parse_duration};
-use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode, Upload};
 use crate::output::text::format_on_off;
 
 #[cfg(test)]
@@ -175,11 +175,9 @@ impl RollingRestart {
             return Some("there is no leader".to_owned());
         }
         members.iter().find_map(|member| {
-            let url = format!("{}/readyz?sync&timeout=800ms", member.api_addr);
-            match self
-                .client
-                .send(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))
-            {
+            // The timeout includes a request to the leader, which takes 5 s on a new TLS connection from 1 s away.
+            let url = format!("{}/readyz?sync&timeout=7s", member.api_addr);
+            match self.client.send(&OutgoingRequest::get(&url)) {
                 Ok(response) if response.status() == StatusCode::OK => None,
                 Ok(response) => {
                     let text = response.text().unwrap_or_default();

@@ -23,7 +23,7 @@ use std::io::{self, Read, Write as _};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
-use client::{ClientSettings, MEMBERS_PATH, NodePool, Scheme, parse_members};
+use client::{AdaptiveTimeout, ClientSettings, MEMBERS_PATH, NodePool, Scheme, parse_members};
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -36,11 +36,15 @@ pub use reqwest::{Method, StatusCode};
 /// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 21;
 
-/// A node that does not accept a connection within this time is considered down.
+/// A node that does not accept a connection within this time is skipped. It is given more time only if no
+/// other node is available; see [`NodePool::send`].
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Timeout for requests with [`RequestTimeout::Short`].
-const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for requests with [`RequestTimeout::Short`] while the server responds quickly.
+const SHORT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+/// Upper limit of that timeout on a slow network.
+const SHORT_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 
 /// Minimum time between two membership requests by [`ApiClient::discover_nodes`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(300);
@@ -52,6 +56,7 @@ const ERROR_BYTES_MAX: u64 = 64 * 1024;
 pub struct ApiClient {
     runtime: Runtime,
     nodes: NodePool,
+    short_timeout: Cell<AdaptiveTimeout>,
     /// When [`ApiClient::discover_nodes`] last requested the membership.
     last_discovery: Cell<Option<Instant>>,
     /// The SIGINT listener. It is set only in interactive mode, where Ctrl-C cancels the current operation instead of
@@ -70,6 +75,7 @@ impl ApiClient {
         Ok(ApiClient {
             runtime,
             nodes: NodePool::new(settings, CONNECT_TIMEOUT)?,
+            short_timeout: Cell::new(AdaptiveTimeout::new(SHORT_TIMEOUT_MIN, SHORT_TIMEOUT_MAX)),
             last_discovery: Cell::new(None),
             interrupts: RefCell::new(None),
         })
@@ -101,7 +107,8 @@ impl ApiClient {
             .is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL)
         {
             self.last_discovery.set(Some(Instant::now()));
-            self.runtime.block_on(self.nodes.discover(CONNECT_TIMEOUT));
+            let timeout = CONNECT_TIMEOUT + self.short_timeout.get().current();
+            self.runtime.block_on(self.nodes.discover(timeout));
         }
     }
 
@@ -116,6 +123,19 @@ impl ApiClient {
     /// Sends `request` to the current node, and fails over to the next host if the connection cannot be established. A
     /// request with an absolute URL does not fail over. Returns the response regardless of its HTTP status.
     pub fn send(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
+        let slow_host_count = self.nodes.slow_host_count();
+        match self.send_to_any_host(request) {
+            // A node that was slow to accept the connection now has a longer connect timeout.
+            Err(ClientError::Connect(_) | ClientError::NoHostAvailable)
+                if self.nodes.slow_host_count() > slow_host_count =>
+            {
+                self.send_to_any_host(request)
+            }
+            result => result,
+        }
+    }
+
+    fn send_to_any_host(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
         if request.path.contains("://") {
             return self.send_with_redirects(request, request.path.to_owned());
         }
@@ -196,14 +216,23 @@ impl ApiClient {
         if let Some(upload) = &request.upload {
             builder = builder.header(CONTENT_TYPE, upload.content_type).body(upload.open()?);
         }
-        self.block_on(self.timeout_for(request), async { Ok(builder.send().await?) })
+        let started = Instant::now();
+        let result = self.block_on(self.timeout_for(request), async { Ok(self.nodes.send(builder).await?) });
+        let mut short_timeout = self.short_timeout.get();
+        short_timeout.record_latency(match request.timeout {
+            RequestTimeout::Short => started.elapsed(),
+            // Beyond a plausible round trip, the time was probably spent on executing the request.
+            RequestTimeout::Default | RequestTimeout::None => started.elapsed().min(SHORT_TIMEOUT_MIN),
+        });
+        self.short_timeout.set(short_timeout);
+        result
     }
 
     fn timeout_for(&self, request: &OutgoingRequest<'_>) -> Option<Duration> {
         match request.timeout {
             RequestTimeout::Default => Some(self.nodes.settings().timeout),
             RequestTimeout::None => None,
-            RequestTimeout::Short => Some(SHORT_TIMEOUT.min(self.nodes.settings().timeout)),
+            RequestTimeout::Short => Some(self.short_timeout.get().current().min(self.nodes.settings().timeout)),
         }
     }
 
@@ -282,7 +311,7 @@ pub enum RequestTimeout {
     Default,
     /// No timeout, for bulk transfers.
     None,
-    /// At most one second, for lookups that must not stall an interactive user.
+    /// One second plus a few round trips, for lookups that must not stall an interactive user.
     Short,
 }
 

@@ -32,7 +32,7 @@ use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::proxy::forward::Forwarder;
 use crate::proxy::listener::Listener;
 
-/// Connect timeout. When it expires, the proxy tries the next node.
+/// Initial connect timeout. When it expires, the proxy tries the next node, and allows the slow node more time later.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Forward HTTP requests to an available node, with automatic failover.

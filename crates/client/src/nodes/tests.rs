@@ -1,5 +1,8 @@
 //! Tests node discovery, selection and failover.
 
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
+
 use super::*;
 use crate::settings::{ClientTlsOptions, Endpoints};
 
@@ -91,4 +94,40 @@ fn unreachable_member_keeps_its_host() {
         ["a:1"],
         "after leaving, the ID may belong to a different node"
     );
+}
+
+#[tokio::test]
+async fn late_response_to_a_health_check_extends_the_timeout() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let host = listener.local_addr().unwrap().to_string();
+    let pool = make_pool(&format!("{host},ready:1"));
+    let respond_when_overdue = async {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        assert!(socket.read(&mut [0; 1024]).await.unwrap() > 0);
+        pool.wait_until_unresponsive(&host).await;
+        let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
+        socket.write_all(response).await.unwrap();
+    };
+    let both = async { tokio::join!(pool.check_health(host.clone()), respond_when_overdue) };
+    let ((_, health), ()) = tokio::time::timeout(Duration::from_secs(60), both).await.unwrap();
+    assert_eq!(health, Health::Ready);
+    assert!(pool.health_check_timeout(&host) > 2 * HEALTH_CHECK_TIMEOUT_MIN);
+    assert_eq!(pool.health_check_timeout("ready:1"), HEALTH_CHECK_TIMEOUT_MIN);
+    assert!(pool.has_slow_host(&pool.url(&host, "db/query")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn connect_timeout_is_extended_for_a_node_that_exceeded_it() {
+    // The TLS handshake is part of connecting, and these listeners never respond to it.
+    let listeners = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [first, second] = listeners
+        .each_ref()
+        .map(|listener| listener.local_addr().unwrap().to_string());
+    let pool = make_pool(&format!("https://{first},{second}"));
+    for (host, expected_s) in [(&first, 1), (&first, 12), (&second, 1)] {
+        let started = tokio::time::Instant::now();
+        let request = pool.request(Method::GET, &pool.url(host, "status"));
+        assert!(pool.send(request).await.unwrap_err().is_connect());
+        assert_eq!(started.elapsed().as_secs(), expected_s);
+    }
 }

@@ -181,7 +181,7 @@ impl Forwarder {
         let (headers, body) = request.start_attempt(retry);
         let url = self.nodes.url(host, &request.target());
         let sending = self.nodes.anonymous_request(request.head.method.clone(), &url);
-        let (mut head, body) = Response::from(sending.headers(headers).body(body).send().await?).into_parts();
+        let (mut head, body) = Response::from(self.nodes.send(sending.headers(headers).body(body)).await?).into_parts();
         let is_upgrade = head.status == StatusCode::SWITCHING_PROTOCOLS;
         if !is_upgrade {
             remove_hop_by_hop_headers(&mut head.headers);

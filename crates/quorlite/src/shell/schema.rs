@@ -71,7 +71,7 @@ impl SchemaCache {
     }
 
     /// Returns the cached table and column names, and fetches them first if the cache is empty or has expired. The
-    /// result is empty if the query fails or the server does not respond within a second. A failure is not cached.
+    /// result is empty if the query fails or the server does not respond promptly. A failure is not cached.
     pub fn load_names(&self) -> Rc<SchemaNames> {
         if let Some((fetched_at, names)) = &*self.cached.borrow()
             && fetched_at.elapsed() < SCHEMA_CACHE_TTL
