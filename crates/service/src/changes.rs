@@ -19,9 +19,6 @@ pub use store::apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelectio
 /// How often to check whether change capture has become active.
 const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Timeout for committing the log entry that enables change capture.
-const ENABLE_CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// A position in the change feed, written as `<cluster ID in hexadecimal>-<log index>`.
 ///
 /// A log index alone is ambiguous, because the same index refers to different entries in different clusters. A restore
@@ -111,7 +108,7 @@ impl Service {
             // few seconds.
             node.request_change_capture();
             if node.is_active_leader() {
-                node.enable_change_capture(ENABLE_CAPTURE_TIMEOUT.min(timeout)).await?;
+                node.enable_change_capture(timeout).await?;
             }
             if Instant::now() >= deadline {
                 let message =

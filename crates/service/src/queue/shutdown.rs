@@ -23,9 +23,6 @@ use crate::{Caller, Service};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Timeout for one request to expedite the queued writes.
-const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
-
 impl WriteQueue {
     /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
     pub fn begin_drain(&self) {
@@ -88,7 +85,7 @@ impl Service {
                         .ok()
                         .filter(|_| unfinished_count > 1),
                 };
-                let caller = Caller::internal(EXPEDITE_TIMEOUT);
+                let caller = Caller::internal(time_max);
                 if let Err(error) = self.run_on_leader(&caller, Operation::Expedite(request)).await {
                     debug!(%error, "could not expedite the queued writes");
                 }
