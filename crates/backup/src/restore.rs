@@ -10,6 +10,7 @@
 //! Invariants:
 //! * A database that has ever been written to is never replaced.
 //! * This node rejects writes until the load is complete, because they would be lost ([`Node::set_restoring`]).
+//! * No node is ready until it has applied the load ([`Service::finish_restore`]).
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
 //! * If a backup may exist but was not restored, the cluster does not overwrite it until an operator allows that.
@@ -196,7 +197,7 @@ impl Restore {
                 last_logged = message;
             }
         }
-        node.set_restoring(false);
+        service.finish_restore();
         Ok(())
     }
 

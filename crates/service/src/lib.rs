@@ -35,6 +35,7 @@ pub mod transfer;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -117,6 +118,8 @@ pub(crate) struct ServiceInner {
     pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
     pub transactions: Transactions,
     cluster_search: ClusterSearchStatus,
+    /// The commit index at the time of [`Service::finish_restore`].
+    restore_index: AtomicU64,
     /// The write queue's receiver. It is moved to the flusher task when the store opens.
     queue_rx: Mutex<Option<mpsc::Receiver<QueuedRequest>>>,
     backend: OnceLock<Backend>,
@@ -142,6 +145,7 @@ impl Service {
             log_archive: OnceLock::new(),
             transactions: Transactions::default(),
             cluster_search: ClusterSearchStatus::default(),
+            restore_index: AtomicU64::new(0),
             queue_rx: Mutex::new(Some(queue_rx)),
             backend: OnceLock::new(),
             access,
@@ -246,6 +250,15 @@ impl Service {
         is_pending && self.is_leader()
     }
 
+    /// Records that the restore from backup has completed or is not needed, and accepts writes again.
+    pub fn finish_restore(&self) {
+        if let Ok(Backend { node, .. }) = self.backend() {
+            let index = node.committed().max(node.applied());
+            self.0.restore_index.store(index, Ordering::Release);
+            node.set_restoring(false);
+        }
+    }
+
     /// Returns the cluster settings as of this node's applied index. If the cluster has not stored any settings yet,
     /// returns the settings from this node's command-line flags.
     pub async fn cluster_settings(&self) -> Result<ClusterSettings, Error> {
@@ -346,6 +359,10 @@ impl Service {
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,
             stalls: status.stalls.iter().map(Into::into).collect(),
+            restore_index: match self.backend()?.node.check_not_restoring() {
+                Ok(()) => self.0.restore_index.load(Ordering::Acquire),
+                Err(_) => u64::MAX,
+            },
         })
     }
 

@@ -773,6 +773,10 @@ pub struct NodeDescription {
     /// The node's cluster ID; 0 if it is not in a cluster.
     #[prost(fixed64, tag = "11")]
     pub cluster: u64,
+    /// A node that has not applied this index lacks the backup that `-auto-restore` loads. `u64::MAX` while this node
+    /// has a restore pending, and 0 if it never had one.
+    #[prost(uint64, tag = "12")]
+    pub restore_index: u64,
     /// The stalls that the node observes, on itself or on other nodes.
     #[prost(message, repeated, tag = "20")]
     pub stalls: Vec<StallRecord>,

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use service::node::ClusterMember;
 use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
-use service::route::PeerError;
+use service::route::{NodeDescription, PeerError};
 use service::route::StallRecord;
 use service::{Error, FailureKind, Permission, Service};
 
@@ -97,7 +97,13 @@ async fn handle_nodes(request: &mut ApiRequest) -> ApiResponse {
 async fn describe_node(service: &Service, member: ClusterMember, timeout: Duration) -> NodeReport {
     let began = Instant::now();
     let response = tokio::time::timeout(timeout, service.describe_peer(&member.peer.address, timeout)).await;
+    let is_other_node = |description: &NodeDescription| {
+        let responder = description.peer.as_ref();
+        responder.is_some_and(|peer| peer.id != member.peer.id.0 && peer.name != member.peer.name)
+    };
     let reported = match response {
+        // While DNS is down, the last known address of a stopped member may have been reassigned.
+        Ok(Ok(description)) if is_other_node(&description) => Err("another node responded at this address".to_owned()),
         Ok(Ok(description)) => Ok(ReportedStatus {
             api_url: description.api_url,
             version: description.version,
@@ -279,8 +285,16 @@ fn parse_remove_body(body: &[u8]) -> Option<String> {
     fields.is_empty().then_some(name)
 }
 
-/// How often `/readyz` polls the leader's identity or the commit index while it waits.
+/// How often `/readyz` polls the leader's identity or this node's status while it waits.
 const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How long `/readyz` waits on a LAN for a node that knows a leader to finish its first catch-up or its promotion.
+const CATCH_UP_WAIT_MIN: Duration = Duration::from_secs(2);
+
+/// The wait is extended by this many round trips to the leader, up to [`CATCH_UP_WAIT_MAX`].
+const CATCH_UP_ROUND_TRIPS: u32 = 8;
+
+const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(6);
 
 /// Reports whether this node is ready to serve clients, with one line per check.
 async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
@@ -311,23 +325,14 @@ async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
 /// Returns the line for the first check that fails.
 async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Result<(), String> {
     let (service, timeout) = (request.service(), request.params.timeout());
-    let leader_commit_index = fetch_leader_commit_index(service, timeout).await?;
+    let started = Instant::now();
+    let leader = describe_leader(service, timeout).await?;
     lines.push("[+]leader ok".to_owned());
-    let status = service.status().map_err(|error| format!("[+]{error}"))?;
-    if let Some(reason) = status.health.quarantine {
-        return Err(format!("[+]store in quarantine: {reason}"));
-    }
-    if let Some(reason) = status.apply_wait_reason {
-        return Err(format!("[+]store is waiting: {reason}"));
-    }
-    // A node is not ready while a restore from backup is pending at startup, because its database is still empty and
-    // about to be replaced.
-    if !status.ready || service.is_restoring() {
-        return Err("[+]store not ready".to_owned());
-    }
+    let wait = CATCH_UP_WAIT_MAX.min(CATCH_UP_WAIT_MIN + CATCH_UP_ROUND_TRIPS * started.elapsed());
+    wait_for_store(service, leader.restore_index, wait.min(timeout)).await?;
     lines.push("[+]store ok".to_owned());
     if request.params.has_flag("sync") {
-        wait_for_commit(service, leader_commit_index, timeout).await?;
+        wait_for_commit(service, leader.commit_index, timeout).await?;
         lines.push("[+]sync ok".to_owned());
     }
     probe_database(service.clone(), timeout)
@@ -337,11 +342,38 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     Ok(())
 }
 
-/// Contacts the leader and returns its commit index, or the line that `/readyz` reports on failure.
+/// Checks that the store is ready and has applied the leader's `restore_index`, or returns the line that `/readyz`
+/// reports.
+///
+/// Waits up to `timeout` if the node is only catching up. Scripts that were written for rqlite expect a node to be
+/// ready as soon as its `/status` names a leader.
+async fn wait_for_store(service: &Service, restore_index: u64, timeout: Duration) -> Result<(), String> {
+    let deadline = tokio::time::Instant::now() + timeout;
+    loop {
+        let status = service.status().map_err(|error| format!("[+]{error}"))?;
+        if let Some(reason) = status.health.quarantine {
+            return Err(format!("[+]store in quarantine: {reason}"));
+        }
+        if let Some(reason) = status.apply_wait_reason {
+            return Err(format!("[+]store is waiting: {reason}"));
+        }
+        if status.ready && status.applied.0 >= restore_index {
+            return Ok(());
+        }
+        // While the leader has a restore from backup pending, every database is empty and about to be replaced.
+        let is_restoring = restore_index == u64::MAX;
+        if is_restoring || status.leader.is_none() || tokio::time::Instant::now() >= deadline {
+            return Err("[+]store not ready".to_owned());
+        }
+        tokio::time::sleep(READINESS_POLL_INTERVAL).await;
+    }
+}
+
+/// Contacts the leader and returns its description, or the line that `/readyz` reports on failure.
 ///
 /// Starts over if the leader changes in the meantime. Otherwise a frozen leader would block the health checks of all
 /// nodes until `timeout`, and the whole cluster would appear to be down even after the election.
-async fn fetch_leader_commit_index(service: &Service, timeout: Duration) -> Result<u64, String> {
+async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDescription, String> {
     loop {
         let leader = service.leader().ok_or("[+]leader does not exist")?;
         let leader_changed = async {
@@ -352,8 +384,7 @@ async fn fetch_leader_commit_index(service: &Service, timeout: Duration) -> Resu
         tokio::select! {
             biased;
             described = service.describe_peer(&leader.address, timeout) => {
-                let described = described.map_err(|error| format!("[+]leader not contactable: {error}"))?;
-                return Ok(described.commit_index);
+                return described.map_err(|error| format!("[+]leader not contactable: {error}"));
             }
             () = leader_changed => {}
         }

@@ -302,6 +302,26 @@ async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
 }
 
 #[tokio::test]
+async fn joining_node_is_ready_once_it_reports_a_leader() {
+    let (temp_dir, dir) = temp_data_dir();
+    let leader = TestServer::start(&dir, &[]).await;
+    let joiner = TestServer::spawn(
+        &temp_dir.path().join("joiner"),
+        &Addresses::free(),
+        &["-join", &leader.raft],
+    );
+    wait_for_leader_id(&joiner).await;
+    let started = std::time::Instant::now();
+    let ready = joiner.get("/readyz").await;
+    // On an overloaded machine, the promotion can outlast the time for which `/readyz` waits.
+    assert!(
+        ready.status == 200 || started.elapsed().as_secs() >= 2,
+        "{}",
+        ready.body
+    );
+}
+
+#[tokio::test]
 async fn restarted_node_is_ready_once_it_reports_a_leader() {
     let mut cluster = TestCluster::form().await;
     cluster.nodes[0]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use fake_bucket::{Fault, TestBucket};
+use hyper::Method;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, run_quorlited, temp_data_dir};
@@ -178,4 +179,41 @@ async fn backup_skips_vacuum_when_disk_space_is_low() {
     wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
     let rejected = node.get("/db/backup?vacuum").await;
     assert!(rejected.body.contains("retry without `vacuum`"), "{}", rejected.body);
+}
+
+#[tokio::test]
+async fn follower_is_ready_only_after_the_restore() {
+    let (temp_dir, dir) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "20ms","#);
+    let node = TestServer::start(&dir, &["-auto-backup", path.to_str().unwrap()]).await;
+    node.post_text("/db/execute", r#"["CREATE TABLE t AS SELECT 250 AS a"]"#)
+        .await;
+    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    node.stop().await;
+
+    // A node that joins a cluster defers its download. When it becomes the leader, the restore stays pending for as
+    // long as the bucket fails.
+    bucket.fail_reads(Some(500));
+    let follower = TestServer::start(&temp_dir.path().join("follower"), &[]).await;
+    let path = write_backup_config(&temp_dir, &bucket, "");
+    let args = [
+        "-auto-restore",
+        path.to_str().unwrap(),
+        "-bootstrap-expect=2",
+        "-join",
+        &follower.raft,
+    ];
+    // No restore is running yet, so this node is ready although the database is empty.
+    let leader = TestServer::start(&temp_dir.path().join("leader"), &args).await;
+    let transferred = follower.send(Method::POST, "/leader?wait", &[], "").await;
+    assert_eq!(transferred.status, 200, "{}", transferred.body);
+    for node in [&leader, &follower] {
+        let is_restoring = |body: &str| body.ends_with("[+]store not ready");
+        node.wait_for("/readyz", |response| is_restoring(&response.body)).await;
+    }
+    bucket.fail_reads(None);
+    follower.wait_ready().await;
+    let rows = follower.get("/db/query?level=none&q=SELECT+a+FROM+t").await.body;
+    assert!(rows.contains("[[250]]"), "{rows}");
 }
