@@ -21,6 +21,7 @@ tests:
       - {series: 'quorlite_auto_backup_failing{job="quorlite",instance="n1"}', values: "0x20 1x20 0x600"}
       - {series: 'quorlite_archive_age_seconds{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_users_file_invalid{job="quorlite",instance="n1"}', values: "0x600"}
+      - {series: 'quorlite_certificate_expiry_timestamp_seconds{job="quorlite",instance="n1",port="raft"}', values: "700000x600"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 20m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5h, exp_samples: []}
@@ -48,6 +49,7 @@ tests:
       - {series: 'quorlite_auto_backup_failing{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_archive_age_seconds{job="quorlite",instance="n1"}', values: "61x600"}
       - {series: 'quorlite_users_file_invalid{job="quorlite",instance="n1"}', values: "1x600"}
+      - {series: 'quorlite_certificate_expiry_timestamp_seconds{job="quorlite",instance="n1",port="raft"}', values: "600000x600"}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 4h
@@ -69,3 +71,4 @@ tests:
           - {labels: '{alertname="QuorliteBackupFailing"}', value: 1}
           - {labels: '{alertname="QuorliteLogArchiveLagging"}', value: 1}
           - {labels: '{alertname="QuorliteUsersFileInvalid"}', value: 1}
+          - {labels: '{alertname="QuorliteCertificateExpiring"}', value: 1}

@@ -154,3 +154,12 @@ groups:
           summary: "{{ $labels.instance }} has an invalid users file"
           description: The last valid version of the file is still in effect. Check /status?key=http.auth_error for the cause.
           runbook: docs/operations/access-control.md
+
+      - alert: QuorliteCertificateExpiring
+        expr: quorlite_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.port }} certificate of {{ $labels.instance }} expires in less than 7 days
+          description: Once it has expired, new connections to this port fail. Replace the certificate and key files. No restart is needed.
+          runbook: docs/operations/tls.md#certificate-rotation

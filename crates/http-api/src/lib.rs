@@ -98,6 +98,8 @@ pub struct ApiState {
     /// A change feed holds this lock while it reads a large backlog of changes. As a result, the feeds that are
     /// catching up use at most one CPU core in total.
     pub(crate) feed_backlog_lock: tokio::sync::Mutex<()>,
+    /// The TLS acceptors whose certificates `/metrics` reports, by port name.
+    pub(crate) tls_ports: Vec<(&'static str, net::tls::Acceptor)>,
     is_stopping: watch::Sender<bool>,
 }
 
@@ -113,8 +115,14 @@ impl ApiState {
             history: Arc::default(),
             live_queries: LiveQueries::default(),
             feed_backlog_lock: tokio::sync::Mutex::default(),
+            tls_ports: Vec::new(),
             is_stopping: watch::Sender::new(false),
         }
+    }
+
+    /// Makes `/metrics` report when the certificates of these acceptors expire. Each is labeled with its port's name.
+    pub fn with_tls_ports(self, tls_ports: Vec<(&'static str, net::tls::Acceptor)>) -> Self {
+        Self { tls_ports, ..self }
     }
 
     /// Makes `/readyz` report that this node is stopping, and closes change feeds so that their clients reconnect to

@@ -64,6 +64,7 @@ fn render_metrics(state: &ApiState) -> String {
         "1 if the -auth file is invalid and the previously loaded users are still active.",
         u8::from(state.service.access().reload_error().is_some()),
     );
+    write_certificate_metrics(&mut page, state);
     write_backup_metrics(&mut page, &state.service);
     // The remaining metrics are omitted until the store is open.
     write_open_store_metrics(&mut page, &state.service).ok();
@@ -196,6 +197,17 @@ fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
         queue.dropped_count(),
     );
     page.write_events("quorlite_queue_events_total", "queue", counters.queue.all());
+}
+
+fn write_certificate_metrics(page: &mut MetricsPage, state: &ApiState) {
+    let name = "quorlite_certificate_expiry_timestamp_seconds";
+    let help = "Unix time at which the TLS certificate of the http or raft port expires.";
+    page.begin_family(name, MetricType::Gauge, help);
+    for (port, acceptor) in &state.tls_ports {
+        if let Some(expires_at_s) = acceptor.certificate_expires_at_s() {
+            page.write_sample(name, &[("port", port)], expires_at_s);
+        }
+    }
 }
 
 fn write_transaction_metrics(page: &mut MetricsPage, service: &Service) {

@@ -51,6 +51,7 @@ const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid"];
 /// The metric families that have no samples on a healthy single node, each with the name of its label. These labels are
 /// listed here because the test cannot read them from a sample.
 const UNSAMPLED_LABELS: &[(&str, &str)] = &[
+    ("quorlite_certificate_expiry_timestamp_seconds", "port"),
     ("quorlite_raft_follower_lag_entries", "follower"),
     ("quorlite_raft_round_trip_seconds", "member"),
     ("quorlite_stalled", "member, cause"),
