@@ -27,7 +27,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use common::state_file::StateFileFormat;
 use service::route::{NodeDescription, PeerRecord};
@@ -38,7 +37,7 @@ use tracing::{info, warn};
 
 use crate::Error;
 use crate::client::PeerClient;
-use crate::join::{check_resolvable, is_single_node};
+use crate::join::is_single_node;
 use crate::message::{BootstrapAttempt, NotifyRequest, ReleaseRequest, ReleaseResponse};
 use crate::secret::{SecretFile, SecretRecord};
 
@@ -48,9 +47,6 @@ mod tests {
     mod file;
     mod reservation;
 }
-
-/// Timeout for querying another node about whether a bootstrap attempt can still succeed.
-const ATTEMPT_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The bootstrap state of one node: its reservation, and the nodes that have announced that they are waiting to
 /// bootstrap a cluster.
@@ -129,7 +125,7 @@ impl Bootstrap {
     /// Records whether the node at `address` has reported that it belongs to a cluster.
     pub(crate) fn record_probe(&self, address: &str, description: &NodeDescription) {
         let mut addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
-        match description.initialized {
+        match description.initialized || description.leader.is_some() {
             true => addresses.insert(address.to_owned()),
             false => addresses.remove(address),
         };
@@ -166,7 +162,7 @@ impl Bootstrap {
                 self.me.name, self.me.address
             ));
         }
-        check_resolvable(&record.address).await?;
+        self.client.check_resolvable(&record.address).await?;
         let peer = Peer::from(&record);
         let mut coordinator = self.lock_coordinator();
         let is_new = !coordinator.has_announced(&peer);
@@ -326,7 +322,7 @@ impl Bootstrap {
         };
         let response = self
             .client
-            .release(&coordinator.address, release, ATTEMPT_CHECK_TIMEOUT)
+            .release(&coordinator.address, release, self.client.request_timeout())
             .await;
         match response {
             // A different incarnation responded at the coordinator's address, so the coordinator no longer exists. It
@@ -352,7 +348,7 @@ impl Bootstrap {
     async fn check_other_voters_uninitialized(&self, existing: &BootstrapAttempt) -> Result<(), String> {
         let others = |voter: &&PeerRecord| voter.id != existing.coordinator && voter.id != self.me.id.0;
         for voter in existing.voters.iter().filter(others) {
-            let response = self.client.probe(&voter.address, ATTEMPT_CHECK_TIMEOUT).await;
+            let response = self.client.probe(&voter.address, self.client.request_timeout()).await;
             let description = response.map_err(|error| {
                 format!(
                     "the node is reserved for a bootstrap attempt that includes voter {}, whose state could not be \

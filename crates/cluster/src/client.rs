@@ -3,13 +3,15 @@
 //! The client opens one multiplexed connection per peer on first use. For example, all writes that a follower forwards
 //! share its connection to the leader, and their responses may arrive in any order.
 //!
+//! The timeouts of the requests that a node makes on its own behalf derive from [`PeerClient::request_timeout`].
+//!
 //! A request that may have been delivered is retried only if repeating it is harmless (invariant D9). Every request
 //! that a node makes on its own behalf is harmless to repeat. Forwarded operations are sent once, and the `service`
 //! crate decides whether to retry them.
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -40,6 +42,9 @@ use crate::server::RpcCounters;
 /// Maximum number of leader redirects that a join follows.
 const REDIRECTS_MAX: usize = 10;
 
+/// How many times the timeout for the membership change of a join can double.
+const JOIN_TIMEOUT_DOUBLINGS_MAX: u32 = 3;
+
 /// Sends requests to other nodes; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct PeerClient(Arc<Inner>);
@@ -50,6 +55,8 @@ struct Inner {
     connections: Mutex<HashMap<String, Arc<ConnectionSlot>>>,
     /// The most recently assigned request ID.
     last_id: AtomicU64,
+    /// How many membership changes have timed out since this node last joined, up to [`JOIN_TIMEOUT_DOUBLINGS_MAX`].
+    join_timeout_doublings: AtomicU32,
     counters: Arc<RpcCounters>,
     /// Provides the credentials for requests that this node makes on its own behalf.
     access: Arc<AccessControl>,
@@ -79,6 +86,7 @@ impl PeerClient {
             transport: Arc::new(transport),
             connections: Mutex::default(),
             last_id: AtomicU64::new(0),
+            join_timeout_doublings: AtomicU32::new(0),
             counters,
             access,
         }))
@@ -89,10 +97,31 @@ impl PeerClient {
         &self.0.counters
     }
 
+    /// Returns the timeout for a small request on a new connection: one [`net::progress_timeout`] for the dial, and
+    /// another for the response.
+    ///
+    /// Only a frozen peer uses up this time. A stopped peer rejects the connection, and the transport gives up on an
+    /// unreachable peer much sooner. A shorter timeout would be unsafe, because a distant member would be mistaken for
+    /// a dead member, or for the absence of a cluster.
+    pub fn request_timeout(&self) -> Duration {
+        2 * self.0.transport.progress_timeout()
+    }
+
+    /// Checks that this node can resolve the host in `address`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for the operator who configured the address.
+    pub async fn check_resolvable(&self, address: &str) -> Result<(), String> {
+        let resolved = self.0.transport.check_resolvable(address).await;
+        resolved.map_err(|error| format!("could not resolve {address}: {error}"))
+    }
+
     /// Sends a join request to `address`, following redirects to the leader. Returns the leader's address.
     ///
     /// The leader first returns the cluster secret, which is passed to `store_secret`. The request is then repeated on
-    /// an authenticated connection, and only this second request makes the node a member.
+    /// an authenticated connection, and only this second request makes the node a member. `timeout` applies to
+    /// the first request, and the second request gets at least twice as long.
     ///
     /// # Errors
     ///
@@ -114,8 +143,7 @@ impl PeerClient {
             {
                 PeerResponseKind::Admitted(secret) => {
                     store_secret(&secret)?;
-                    self.call_idempotent(&address, Channel::Service, request(), timeout)
-                        .await?
+                    self.request_membership(&address, request(), timeout).await?
                 }
                 response => response,
             };
@@ -129,6 +157,31 @@ impl PeerClient {
         let message =
             format!("join request was redirected more than {REDIRECTS_MAX} times without reaching the leader");
         Err(PeerError::Rejected { address, message }.into())
+    }
+
+    /// Sends the second request of a join. Before the leader responds, it may have to probe and remove a member that
+    /// this node replaces, and commit the new membership.
+    ///
+    /// The leader abandons the join when the request times out. The timeout therefore doubles each time that it
+    /// expires, so that a slow leader does not start over forever.
+    async fn request_membership(
+        &self,
+        address: &str,
+        request: PeerRequestKind,
+        timeout: Duration,
+    ) -> Result<PeerResponseKind, PeerError> {
+        let doublings = self.0.join_timeout_doublings.load(Ordering::Relaxed);
+        let timeout = timeout * (2 << doublings);
+        let result = self.call_idempotent(address, Channel::Service, request, timeout).await;
+        let doublings = match &result {
+            Ok(PeerResponseKind::Done(_)) => 0,
+            Err(PeerError::NoResponse { cause, .. }) if cause.kind() == io::ErrorKind::TimedOut => {
+                JOIN_TIMEOUT_DOUBLINGS_MAX.min(doublings + 1)
+            }
+            Ok(_) | Err(_) => doublings,
+        };
+        self.0.join_timeout_doublings.store(doublings, Ordering::Relaxed);
+        result
     }
 
     /// Requests a description from the node at `address` without authenticating as a cluster member. The response is
@@ -314,16 +367,24 @@ impl PeerClient {
             return Ok((ConnectionOrigin::New, MultiplexedConnection::new(duplex)));
         }
         let connection = Arc::clone(self.lock_connections().entry(address.to_owned()).or_default());
-        let mut connection = connection.lock().await;
+        let mut connection = connection.lock_owned().await;
         if let Some(open) = connection.as_ref().filter(|open| open.is_open()) {
             return Ok((ConnectionOrigin::Reused, Arc::clone(open)));
         }
         if connection.is_some() {
             increment_counter(&self.counters().client_force_new_conn);
         }
-        let duplex = self.0.transport.dial(address, channel).await?;
-        let new = MultiplexedConnection::new(duplex);
-        *connection = Some(Arc::clone(&new));
+        // The dial continues if this request is dropped. Otherwise requests with a short timeout, such as a load
+        // balancer's health checks, would never get a connection to a distant peer.
+        let dialing = tokio::time::timeout(self.request_timeout(), self.0.transport.dial(address, channel));
+        let pooling = tokio::spawn(async move {
+            let duplex = dialing.await.map_err(|_| timeout_error("timed out connecting"))??;
+            let new = MultiplexedConnection::new(duplex);
+            *connection = Some(Arc::clone(&new));
+            // Keep the lock until the caller resumes, so that its request is sent before those that arrived later.
+            io::Result::Ok((connection, new))
+        });
+        let (_lock, new) = pooling.await??;
         Ok((ConnectionOrigin::New, new))
     }
 

@@ -11,9 +11,12 @@
 
 use std::time::Duration;
 
+use common::Backoff;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use service::operation::{Operation, RemoveNodeRequest};
-use service::route::PeerError;
+use service::route::{NodeDescription, PeerError};
 use service::{Caller, Service};
 use store::Node;
 use store::member::{AddMemberOutcome, NodeId, Peer, RemovalPolicy};
@@ -28,8 +31,8 @@ use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
 use crate::{Error, Formation};
 
-/// Timeout for each request during a join.
-const JOIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+/// Minimum delay between the passes of a node that is already a member.
+const MEMBER_PASS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What a member logs instead of exiting when it has used up its time to find the cluster.
 pub(crate) const UNAVAILABLE_CLUSTER_MESSAGE: &str = "the cluster is unreachable or has no leader; this node is a member, so it keeps trying and serves reads at level none";
@@ -67,25 +70,25 @@ pub async fn join(
         return continue_as_single_node(node, client, &options.targets).await;
     }
     let request = make_join_request(node, voter);
-    let mut pass = 0_u32;
+    let (mut pass, mut rejected_passes) = (0_u32, 0_u32);
     loop {
         pass = pass.saturating_add(1);
-        let (mut last_error, mut is_unavailable) = (Error::NoLeader, true);
-        for target in &options.targets {
-            match join_through(node, bootstrap, client, target, &request).await {
-                Ok(leader) => {
-                    info!(%leader, "joined cluster");
-                    return Ok(());
-                }
-                Err(error) => {
-                    if pass <= options.passes.max(1) {
-                        warn!(%target, pass, %error, "join failed");
-                    }
-                    is_unavailable &= error.is_cluster_unavailable();
-                    last_error = error;
-                }
+        let errors = match run_pass(node, bootstrap, client, &options.targets, &request).await {
+            Ok(leader) => {
+                info!(%leader, "joined cluster");
+                return Ok(());
             }
+            Err(errors) => errors,
+        };
+        let (mut last_error, mut is_unavailable) = (Error::NoLeader, true);
+        for (target, error) in errors {
+            if pass <= options.passes.max(1) || !error.is_cluster_unavailable() {
+                warn!(%target, pass, %error, "join failed");
+            }
+            is_unavailable &= error.is_cluster_unavailable();
+            last_error = error;
         }
+        rejected_passes = if is_unavailable { 0 } else { rejected_passes + 1 };
         if pass >= options.passes {
             let targets = options.targets.join(",");
             let has_leader = node.leader().is_some();
@@ -97,7 +100,8 @@ pub async fn join(
                 );
                 return Ok(());
             }
-            if !(is_member(node) && is_unavailable) {
+            // A single rejection does not stop a member. It may come from a leader that is just losing its quorum.
+            if !is_member_at_any_address(node) || rejected_passes >= options.passes.max(1) {
                 let last_error = Box::new(last_error);
                 return Err(Error::JoinFailed { targets, last_error });
             }
@@ -105,10 +109,64 @@ pub async fn join(
                 warn!(targets, "{UNAVAILABLE_CLUSTER_MESSAGE}");
             }
             // These passes never end, so do not let a short interval turn them into a busy loop.
-            tokio::time::sleep(JOIN_REQUEST_TIMEOUT.saturating_sub(options.interval)).await;
+            tokio::time::sleep(MEMBER_PASS_INTERVAL.saturating_sub(options.interval)).await;
         }
         tokio::time::sleep(options.interval).await;
     }
+}
+
+/// Tries to join through each of `targets` until a join succeeds. Returns the leader's address, or else the error of
+/// each target, in the order of `targets`.
+async fn run_pass<'t>(
+    node: &Node,
+    bootstrap: &Bootstrap,
+    client: &PeerClient,
+    targets: &'t [String],
+    request: &JoinRequest,
+) -> Result<String, Vec<(&'t String, Error)>> {
+    let probes = match targets {
+        [target] => vec![TargetProbe { target, result: None }],
+        _ => probe_targets(client, targets).await,
+    };
+    let mut errors = Vec::new();
+    for TargetProbe { target, result } in probes {
+        let error = match result {
+            Some(Err(error)) => error.into(),
+            Some(Ok(_)) | None => match join_through(node, bootstrap, client, target, request).await {
+                Ok(leader) => return Ok(leader),
+                Err(error) => error,
+            },
+        };
+        errors.push((target, error));
+    }
+    errors.sort_by_key(|(target, _)| targets.iter().position(|listed| listed == *target));
+    Err(errors)
+}
+
+/// The result of probing an address from `-join` or DNS.
+pub(crate) struct TargetProbe<'t> {
+    pub target: &'t String,
+    /// `None` if the probe was not completed.
+    pub result: Option<Result<NodeDescription, PeerError>>,
+}
+
+/// Probes all `targets` concurrently. As soon as one of them knows a leader, returns with that target first, so that an
+/// unresponsive target does not delay a join. Otherwise waits for every probe, and preserves the order of `targets`.
+pub(crate) async fn probe_targets<'t>(client: &PeerClient, targets: &'t [String]) -> Vec<TargetProbe<'t>> {
+    let (mut probes, mut running) = (Vec::new(), FuturesUnordered::new());
+    for (place, target) in targets.iter().enumerate() {
+        probes.push(TargetProbe { target, result: None });
+        running.push(async move { (place, client.probe(target, client.request_timeout()).await) });
+    }
+    while let Some((place, result)) = running.next().await {
+        let knows_leader = result.as_ref().is_ok_and(|description| description.leader.is_some());
+        probes[place].result = Some(result);
+        if knows_leader {
+            probes[..=place].rotate_right(1);
+            break;
+        }
+    }
+    probes
 }
 
 /// How many times [`confirm_membership`] tries all members.
@@ -131,7 +189,7 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     let options = JoinOptions {
         targets: peers.map(|peer| peer.address).collect(),
         passes: CONFIRMATION_PASSES,
-        interval: JOIN_REQUEST_TIMEOUT,
+        interval: MEMBER_PASS_INTERVAL,
     };
     if let Err(error) = join(
         node,
@@ -147,8 +205,14 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
 }
 
 /// Returns whether this node is a member at its current address, according to its own log.
-pub(crate) fn is_member(node: &Node) -> bool {
+fn is_member(node: &Node) -> bool {
     node.members().iter().any(|member| member.peer == *node.peer())
+}
+
+/// Like [`is_member`], but also true if this node has moved, and waits for a leader to admit it at its new address.
+pub(crate) fn is_member_at_any_address(node: &Node) -> bool {
+    let is_former = |peer: &Peer| node.former_member().is_some_and(|former| former.id == peer.id);
+    is_member(node) || node.members().iter().any(|member| is_former(&member.peer))
 }
 
 async fn any_target_in_other_cluster(node: &Node, client: &PeerClient, targets: &[String]) -> bool {
@@ -183,7 +247,7 @@ async fn continue_as_single_node(node: &Node, client: &PeerClient, targets: &[St
 /// is unreachable, has no cluster, or belongs to this node's cluster. Also returns `None` if that node belongs to a
 /// cluster of which this node was a member before a recovery from quorum loss.
 pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<u64> {
-    let cluster = match client.probe(target, JOIN_REQUEST_TIMEOUT).await {
+    let cluster = match client.probe(target, client.request_timeout()).await {
         Ok(description) => description.cluster,
         Err(error) => error.foreign_cluster_id()?,
     };
@@ -230,7 +294,10 @@ pub async fn join_through(
 ) -> Result<String, Error> {
     bootstrap.begin_join(node).await?;
     let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
-    match client.join(target, request, JOIN_REQUEST_TIMEOUT, store_secret).await {
+    match client
+        .join(target, request, client.request_timeout(), store_secret)
+        .await
+    {
         Ok(leader) => Ok(leader),
         // The join may have succeeded, so leave the `joining` flag set in the reservation file.
         Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
@@ -275,10 +342,6 @@ async fn serves_http(address: &str) -> bool {
     socket.read_exact(&mut prefix).await.is_ok() && prefix == *b"HTTP/"
 }
 
-/// Timeout for checking whether a member is still alive before a joining node replaces it. This timeout must be shorter
-/// than [`JOIN_REQUEST_TIMEOUT`], after which the joining node stops waiting for the response.
-const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
-
 /// The result of a join request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JoinOutcome {
@@ -290,14 +353,6 @@ pub enum JoinOutcome {
     NoLeader,
     /// The join was rejected. Contains the reason.
     Rejected(String),
-}
-
-/// A node whose join request passed validation.
-#[derive(Debug)]
-pub struct JoinCandidate {
-    peer: Peer,
-    /// The member that previously used the joining node's data directory under a different name, if any.
-    renamed: Option<Peer>,
 }
 
 /// Validates a join request and, on the leader, adds the node to the cluster.
@@ -312,8 +367,13 @@ pub struct JoinCandidate {
 ///
 /// Invariant: a live node is never replaced by another node with the same name.
 pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinRequest) -> JoinOutcome {
-    let JoinCandidate { peer, renamed } = match validate_join(node, client, &join).await {
-        Ok(candidate) => candidate,
+    let peer = match validate_join(node, client, &join).await {
+        Ok(peer) => peer,
+        Err(outcome) => return outcome,
+    };
+    let former = join.former.as_ref().map(|former| NodeId(former.id));
+    let renamed = match check_replaced_members(node, client, &peer, former).await {
+        Ok(renamed) => renamed,
         Err(outcome) => return outcome,
     };
     // The store replaces members with the same name or address, but a renamed member must be removed explicitly.
@@ -325,12 +385,15 @@ pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinReq
     add_member(node, peer, join.voter).await
 }
 
-/// Validates a join request without changing the membership.
+/// Validates a join request without changing the membership, and returns the joining node.
+///
+/// This function does not probe the members that the node would replace. That can take longer than an unauthenticated
+/// connection may stay open, so it is left to [`handle_join_request`].
 ///
 /// # Errors
 ///
 /// Returns the rejection or redirect to send to the joining node.
-pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest) -> Result<JoinCandidate, JoinOutcome> {
+pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest) -> Result<Peer, JoinOutcome> {
     let Some(record) = join.peer.as_ref().filter(|peer| peer.id != 0 && !peer.name.is_empty()) else {
         return Err(JoinOutcome::Rejected(
             "join request does not identify a node".to_owned(),
@@ -349,11 +412,21 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
         warn!(name = %peer.name, address = %peer.address, %error, "join rejected");
         return Err(JoinOutcome::Rejected(error.to_string()));
     }
-    if let Err(error) = check_resolvable(&peer.address).await {
+    if !is_member && let Err(error) = client.check_resolvable(&peer.address).await {
         return Err(JoinOutcome::Rejected(error));
     }
-    let former = join.former.as_ref().map(|former| NodeId(former.id));
-    let conflicts = conflicting_members(node, &peer, former);
+    Ok(peer)
+}
+
+/// Checks that none of the members that `peer` would replace is alive. `former` is the incarnation that last used the
+/// data directory of `peer`. Returns that member if it has a different name.
+async fn check_replaced_members(
+    node: &Node,
+    client: &PeerClient,
+    peer: &Peer,
+    former: Option<NodeId>,
+) -> Result<Option<Peer>, JoinOutcome> {
+    let conflicts = conflicting_members(node, peer, former);
     if let Some(live) = find_live_member(node, client, &conflicts).await {
         warn!(name = %peer.name, address = %peer.address, live = %live.address, "join rejected because it would replace a live node");
         return Err(JoinOutcome::Rejected(
@@ -372,23 +445,7 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
         ));
     }
     let mut renamed = conflicts.into_iter();
-    let renamed = renamed.find(|rival| Some(rival.id) == former && rival.name != peer.name);
-    Ok(JoinCandidate { peer, renamed })
-}
-
-/// Checks that this node can resolve the host in `address`.
-///
-/// # Errors
-///
-/// Returns a message for the operator who configured the address.
-pub async fn check_resolvable(address: &str) -> Result<(), String> {
-    match tokio::net::lookup_host(address).await {
-        Ok(mut found) => match found.next() {
-            Some(_) => Ok(()),
-            None => Err(format!("could not resolve {address}: no addresses found")),
-        },
-        Err(error) => Err(format!("could not resolve {address}: {error}")),
-    }
+    Ok(renamed.find(|rival| Some(rival.id) == former && rival.name != peer.name))
 }
 
 async fn add_member(node: &Node, peer: Peer, voter: bool) -> JoinOutcome {
@@ -434,17 +491,11 @@ async fn find_live_member<'r>(node: &Node, client: &PeerClient, members: &'r [Pe
 }
 
 async fn is_alive(client: &PeerClient, member: &Peer) -> bool {
-    let Ok(description) = client.probe(&member.address, LIVENESS_PROBE_TIMEOUT).await else {
+    let Ok(description) = client.probe(&member.address, client.request_timeout()).await else {
         return false;
     };
     description.peer.is_some_and(|peer| peer.id == member.id.0)
 }
-
-/// Maximum time to wait for a leader before leaving.
-const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Overall timeout for removing this node, including retries.
-const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum time to wait for this node to apply its own removal. The leader stops replicating to a node once the removal
 /// is committed, so this node may never learn of the commit.
@@ -453,23 +504,26 @@ const REMOVAL_APPLY_TIMEOUT: Duration = Duration::from_millis(250);
 /// Maximum number of attempts to remove this node.
 const REMOVE_ATTEMPTS_MAX: u32 = 5;
 
-/// Delay between removal attempts.
-const REMOVE_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// Delay before the second removal attempt. It doubles with each attempt, so that the attempts outlast another
+/// membership change on a slow network.
+const REMOVE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Removes this node from its cluster during shutdown (`-raft-cluster-remove-shutdown`). The leader responds only after
 /// the removal is committed, so the function succeeds even if this node never applies the membership change itself.
 ///
+/// Waits up to `progress_timeout` (see [`net::progress_timeout`]) for a leader, and twice as long for the removal.
+///
 /// # Errors
 ///
 /// Returns [`Error::NoLeader`], or [`Error::LeaveFailed`] with the last failure.
-pub async fn leave(node: &Node, service: &Service) -> Result<(), Error> {
+pub async fn leave(node: &Node, service: &Service, progress_timeout: Duration) -> Result<(), Error> {
     let me = node.peer();
-    if !wait_until(LEADER_WAIT_TIMEOUT, || node.leader().is_some()).await {
+    if !wait_until(progress_timeout, || node.leader().is_some()).await {
         return Err(Error::NoLeader);
     }
-    remove_with_retries(service, &me.name).await?;
+    remove_with_retries(service, &me.name, 2 * progress_timeout).await?;
     let gone = || node.members().iter().all(|member| member.peer.id != me.id);
     if !wait_until(REMOVAL_APPLY_TIMEOUT, gone).await {
         debug!("left the cluster, but timed out waiting for this node to apply the membership change");
@@ -477,8 +531,9 @@ pub async fn leave(node: &Node, service: &Service) -> Result<(), Error> {
     Ok(())
 }
 
-async fn remove_with_retries(service: &Service, name: &str) -> Result<(), Error> {
-    let deadline = Instant::now() + REMOVE_TIMEOUT;
+async fn remove_with_retries(service: &Service, name: &str, timeout: Duration) -> Result<(), Error> {
+    let deadline = Instant::now() + timeout;
+    let mut backoff = Backoff::new(REMOVE_RETRY_DELAY, timeout);
     let mut attempts = 1;
     loop {
         let caller = Caller {
@@ -497,7 +552,7 @@ async fn remove_with_retries(service: &Service, name: &str) -> Result<(), Error>
             return Err(Error::LeaveFailed(error.to_string()));
         }
         attempts += 1;
-        tokio::time::sleep(REMOVE_RETRY_INTERVAL).await;
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

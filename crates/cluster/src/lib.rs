@@ -36,7 +36,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use service::Service;
 use service::route::PeerError;
 use store::Node;
@@ -44,7 +43,7 @@ use store::environment::Random;
 use store::member::Peer;
 use tracing::warn;
 
-use crate::join::JoinOptions;
+use crate::join::{JoinOptions, TargetProbe};
 use crate::registry::{Registry, RegistrySearch};
 use crate::search::{ClusterSearch, TargetSource};
 
@@ -55,9 +54,6 @@ pub use crate::server::{PeerServer, RpcCounters};
 
 #[cfg(test)]
 mod tests;
-
-/// Timeout for a describe request, which queries whether another node belongs to a cluster and knows a leader.
-const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Brings a node into its cluster at startup. The same command line works for the first start, for restarts, and for
 /// nodes that are added later. The flags select a [`FormationPlan`]:
@@ -175,7 +171,7 @@ impl FormationPlan {
         }
     }
 
-    /// Looks for an existing cluster. Returns the address in the discovery key, or else the first of the plan's
+    /// Looks for an existing cluster. Returns the address in the discovery key, or else one of the plan's
     /// addresses, other than this node's own, whose node belongs to a cluster.
     ///
     /// The cluster need not have a leader. If this node was the leader before it lost its data, it is likely to restart
@@ -189,11 +185,10 @@ impl FormationPlan {
             Self::DiscoverLeader(registry) => return registry.read().await.ok().flatten().map(|record| record.addr),
         };
         addresses.retain(|address| *address != node.peer().address);
-        let probes = addresses.iter().map(async |address| {
-            let description = client.probe(address, DESCRIBE_TIMEOUT).await.ok()?;
-            description.initialized.then(|| address.clone())
-        });
-        join_all(probes).await.into_iter().flatten().next()
+        let probes = join::probe_targets(client, &addresses).await;
+        let is_member =
+            |probe: &TargetProbe<'_>| matches!(&probe.result, Some(Ok(description)) if description.initialized);
+        probes.into_iter().find(is_member).map(|probe| probe.target.clone())
     }
 }
 

@@ -217,7 +217,20 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
         if last_write.is_some_and(|last_write| last_write.elapsed() < KEY_WRITE_INTERVAL) {
             continue;
         }
-        if let Ok(Some(found)) = registry.read().await
+        let previous = registry.read().await;
+        match registry.write(&make_leader_record(&node, &service)).await {
+            Ok(()) => {
+                last_write = Some(Instant::now());
+                has_failed = false;
+            }
+            Err(error) if !has_failed => {
+                warn!(place = registry.location(), %error, "could not publish the leader's address to the discovery service; retrying");
+                has_failed = true;
+            }
+            Err(_) => {}
+        }
+        // Probe only after the write. The key often names a failed leader, which may never respond.
+        if let Ok(Some(found)) = previous
             && found.addr != node.peer().address
             && found.addr != reported_conflict
             && let Some(cluster) = probe_other_cluster(&node, &client, &found.addr).await
@@ -229,17 +242,6 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
                 "another cluster uses the same discovery key; set a different -disco-key for one of the clusters"
             );
             reported_conflict = found.addr;
-        }
-        match registry.write(&make_leader_record(&node, &service)).await {
-            Ok(()) => {
-                last_write = Some(Instant::now());
-                has_failed = false;
-            }
-            Err(error) if !has_failed => {
-                warn!(place = registry.location(), %error, "could not publish the leader's address to the discovery service; retrying");
-                has_failed = true;
-            }
-            Err(_) => {}
         }
     }
 }

@@ -3,7 +3,7 @@
 //! The search runs in rounds until the node knows a leader. Its *targets* are the addresses from `-join` or DNS.
 //!
 //! 1. Probe all targets. If one of them knows a leader, join through that target.
-//! 2. Announce this node to all targets.
+//! 2. Announce this node to the targets that responded.
 //! 3. If this node is the coordinator, collect reservations and initialize the cluster (see [`crate::bootstrap`]).
 //! 4. Sleep for one to two seconds, or until a new node announces itself.
 //!
@@ -29,14 +29,10 @@ use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
 use crate::bootstrap::{BootstrapAction, BootstrapEvent};
-use crate::join::{self, probe_other_cluster};
+use crate::join::{self, TargetProbe, probe_other_cluster};
 use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
-use crate::{DESCRIBE_TIMEOUT, Error, Formation, PeerClient};
-
-/// Timeout for bootstrap announcements and reservation requests. The timeout leaves the receiving node enough time to
-/// query other nodes before it responds.
-const BOOTSTRAP_RPC_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::{Error, Formation, PeerClient};
 
 /// Minimum time between two warnings that a member's cluster is unavailable.
 const UNAVAILABLE_WARNING_INTERVAL_MIN: Duration = Duration::from_secs(60);
@@ -75,6 +71,8 @@ enum JoinRoundOutcome {
         reasons: Vec<String>,
         /// Whether a target rejected this node or is incompatible with it.
         is_rejected: bool,
+        /// The other nodes that responded to the probe.
+        responders: Vec<String>,
     },
 }
 
@@ -94,32 +92,45 @@ impl ClusterSearch<'_> {
         }
         let was_member = self.formation.node.is_initialized();
         let mut deadline = Instant::now() + self.timeout;
+        let mut was_rejected = false;
         while self.formation.node.leader().is_none() {
             let looked_up = self.targets.resolve_addresses().await;
             let targets = looked_up.as_deref().unwrap_or_default();
+            let mut others = targets.to_vec();
+            others.retain(|target| *target != self.formation.node.peer().address);
+            let probes = tokio::select! {
+                biased;
+                probes = join::probe_targets(&self.formation.client, &others) => probes,
+                () = wait_for_leader(&self.formation.service) => break,
+            };
             let JoinRoundOutcome::Failed {
                 mut reasons,
                 is_rejected,
-            } = self.try_join(targets).await?
+                responders,
+            } = self.try_join(probes).await?
             else {
                 return Ok(());
             };
             let has_cluster =
                 self.formation.node.is_initialized() || self.formation.bootstrap.existing_member().is_some();
             if self.formation.is_voter && !targets.is_empty() && !has_cluster {
-                self.announce_to_targets(targets).await;
+                self.announce_to_targets(&responders).await;
                 reasons.extend(self.run_bootstrap_round(targets.len()).await?);
             }
             reasons.insert(0, self.describe_progress(&looked_up));
             let reason = reasons.join("; ");
             if Instant::now() >= deadline {
-                if is_rejected || !join::is_member(&self.formation.node) {
+                // A single rejection does not stop a member. It may come from a leader that is just losing its quorum.
+                if is_rejected && was_rejected || !join::is_member_at_any_address(&self.formation.node) {
                     let seconds = self.timeout.as_secs();
                     return Err(Error::FormationTimeout { seconds, reason });
                 }
-                warn!(reason, "{}", join::UNAVAILABLE_CLUSTER_MESSAGE);
-                deadline = Instant::now() + self.timeout.max(UNAVAILABLE_WARNING_INTERVAL_MIN);
+                if !is_rejected {
+                    warn!(reason, "{}", join::UNAVAILABLE_CLUSTER_MESSAGE);
+                    deadline = Instant::now() + self.timeout.max(UNAVAILABLE_WARNING_INTERVAL_MIN);
+                }
             }
+            was_rejected = is_rejected;
             if self.formation.node.leader().is_none() {
                 self.formation.service.cluster_search().set_waiting_reason(reason);
             }
@@ -154,38 +165,31 @@ impl ClusterSearch<'_> {
 
     /// Joins through the first target that knows a leader and accepts the request. Targets without a leader are
     /// skipped.
-    async fn try_join(&self, targets: &[String]) -> Result<JoinRoundOutcome, Error> {
-        let mut unreachable = Vec::new();
+    async fn try_join(&self, probes: Vec<TargetProbe<'_>>) -> Result<JoinRoundOutcome, Error> {
+        let (mut unreachable, mut responders, mut candidates) = (Vec::new(), Vec::new(), Vec::new());
         let (mut reasons, mut is_rejected) = (Vec::new(), false);
-        let me = self.formation.node.peer();
-        let others = targets.iter().filter(|target| **target != me.address);
-        let probe = others.map(async |target| {
-            let result = self.formation.client.probe(target, DESCRIBE_TIMEOUT).await;
+        for TargetProbe { target, result } in probes {
             match result {
-                Ok(description) => {
+                Some(Ok(description)) => {
                     self.formation.bootstrap.record_probe(target, &description);
-                    Ok((target, description.leader.is_some()))
+                    responders.push(target.clone());
+                    candidates.extend(description.leader.map(|_| target));
                 }
-                Err(error) => {
+                Some(Err(error)) => {
                     debug!(%target, %error, "could not probe node at join address");
-                    Err((target, error.incompatibility_reason()))
-                }
-            }
-        });
-        let request = join::make_join_request(&self.formation.node, self.formation.is_voter);
-        for probe in join_all(probe).await {
-            let target = match probe {
-                Ok((target, true)) => target,
-                Ok((_, false)) => continue,
-                Err((target, incompatibility)) => {
+                    let incompatibility = error.incompatibility_reason();
                     is_rejected |= incompatibility.is_some();
                     match incompatibility {
                         Some(incompatibility) => reasons.push(incompatibility),
                         None => unreachable.push(target.as_str()),
                     }
-                    continue;
                 }
-            };
+                // Another target reported a leader first. This target may know one too.
+                None => candidates.push(target),
+            }
+        }
+        let request = join::make_join_request(&self.formation.node, self.formation.is_voter);
+        for target in candidates {
             match join::join_through(
                 &self.formation.node,
                 &self.formation.bootstrap,
@@ -203,7 +207,8 @@ impl ClusterSearch<'_> {
                 // This node is reserved as an initial voter. It does not need to join, because the new cluster's leader
                 // will contact this node.
                 Err(error @ Error::Reserved { .. }) => {
-                    debug!(%target, %error, "this node is reserved as an initial voter; waiting for the new cluster's leader to connect")
+                    debug!(%target, %error, "this node is reserved as an initial voter; waiting for the new cluster's leader to connect");
+                    break;
                 }
                 Err(error) => {
                     is_rejected |= !error.is_cluster_unavailable();
@@ -214,7 +219,11 @@ impl ClusterSearch<'_> {
         if !unreachable.is_empty() {
             reasons.push(format!("no response from {}", unreachable.join(", ")));
         }
-        Ok(JoinRoundOutcome::Failed { reasons, is_rejected })
+        Ok(JoinRoundOutcome::Failed {
+            reasons,
+            is_rejected,
+            responders,
+        })
     }
 
     async fn announce_to_targets(&self, targets: &[String]) {
@@ -223,12 +232,11 @@ impl ClusterSearch<'_> {
             peer: Some(me.into()),
             expect: self.formation.bootstrap.expect as u64,
         };
-        let others = targets.iter().filter(|target| **target != me.address);
-        let requests = others.map(async |target| {
+        let requests = targets.iter().map(async |target| {
             if let Err(error) = self
                 .formation
                 .client
-                .notify(target, notify.clone(), BOOTSTRAP_RPC_TIMEOUT)
+                .notify(target, notify.clone(), self.formation.client.request_timeout())
                 .await
             {
                 debug!(%target, %error, "could not send bootstrap announcement");
@@ -276,11 +284,9 @@ impl ClusterSearch<'_> {
         let outcome = if peer.id == self.formation.node.peer().id {
             self.formation.bootstrap.reserve(&self.formation.node, attempt).await
         } else {
-            let result = self
-                .formation
-                .client
-                .reserve(&peer, attempt, BOOTSTRAP_RPC_TIMEOUT)
-                .await;
+            // The voter may have to query another coordinator before it responds.
+            let client = &self.formation.client;
+            let result = client.reserve(&peer, attempt, 2 * client.request_timeout()).await;
             result.map_err(|error| error.to_string())
         };
         match outcome {
@@ -322,6 +328,12 @@ impl ClusterSearch<'_> {
     }
 }
 
+async fn wait_for_leader(service: &Service) {
+    while service.leader().is_none() {
+        tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+    }
+}
+
 /// How often [`watch_leader`] checks for a leader.
 const LEADERLESS_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -339,8 +351,9 @@ const NO_LEADER_DIAGNOSIS_DELAY: Duration = Duration::from_secs(2);
 ///                                   └─ enough respond ──► report nothing: a leader is about to be elected
 /// ```
 ///
-/// A removed node does not rejoin automatically, because an operator may have removed it on purpose.
-pub async fn watch_leader(service: &Service) -> Infallible {
+/// A removed node does not rejoin automatically, because an operator may have removed it on purpose. A voter counts as
+/// unreachable if it does not respond within `progress_timeout` (see [`net::progress_timeout`]).
+pub async fn watch_leader(service: &Service, progress_timeout: Duration) -> Infallible {
     let mut last_check = Instant::now();
     let mut is_reported = false;
     loop {
@@ -352,7 +365,12 @@ pub async fn watch_leader(service: &Service) -> Infallible {
             }
             (last_check, is_reported) = (Instant::now(), false);
         } else if last_check.elapsed() >= NO_LEADER_DIAGNOSIS_DELAY {
-            if let Some(reason) = diagnose_no_leader(service).await {
+            let diagnosis = tokio::select! {
+                biased;
+                () = wait_for_leader(service) => None,
+                diagnosis = diagnose_no_leader(service, progress_timeout) => diagnosis,
+            };
+            if let Some(reason) = diagnosis {
                 service.cluster_search().set_waiting_reason(reason);
                 is_reported = true;
             }
@@ -363,10 +381,10 @@ pub async fn watch_leader(service: &Service) -> Infallible {
 
 /// Returns the reason why there is no leader, or `None` if no cause was found, e.g. because a quorum is reachable and
 /// an election is in progress.
-async fn diagnose_no_leader(service: &Service) -> Option<String> {
+async fn diagnose_no_leader(service: &Service, timeout: Duration) -> Option<String> {
     let status = service.status().ok()?;
     let voters = status.members.into_iter().filter(|member| member.is_active_voter());
-    let responses = join_all(voters.map(|voter| describe_voter(service, voter))).await;
+    let responses = join_all(voters.map(|voter| describe_voter(service, voter, timeout))).await;
     let others = responses
         .iter()
         .filter_map(|(_, result)| result.as_ref()?.as_ref().ok());
@@ -384,9 +402,9 @@ async fn diagnose_no_leader(service: &Service) -> Option<String> {
 /// The result of querying a voter for its description, or `None` if the request timed out.
 type DescribeResult = Option<Result<NodeDescription, PeerError>>;
 
-async fn describe_voter(service: &Service, voter: ClusterMember) -> (Peer, DescribeResult) {
-    let request = service.describe_peer(&voter.peer.address, DESCRIBE_TIMEOUT);
-    let result = tokio::time::timeout(DESCRIBE_TIMEOUT, request).await;
+async fn describe_voter(service: &Service, voter: ClusterMember, timeout: Duration) -> (Peer, DescribeResult) {
+    let request = service.describe_peer(&voter.peer.address, timeout);
+    let result = tokio::time::timeout(timeout, request).await;
     (voter.peer, result.ok())
 }
 

@@ -7,14 +7,13 @@
 //!
 //! All requests on a connection run concurrently. Each streamed response has its own flow control window, so a client
 //! that reads a large backup slowly does not delay the writes that are forwarded on the same connection. Idle
-//! connections are closed after [`IDLE_TIMEOUT`].
+//! connections stay open, because a new connection costs up to four round trips. The transport detects dead peers, and
+//! limits the lifetime of unauthenticated connections.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -29,7 +28,6 @@ use store::Node;
 use store::member::AddMemberOutcome;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::bootstrap::Bootstrap;
@@ -39,10 +37,6 @@ use crate::message::{
     Done, FRAGMENT_BYTES_MAX, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
     ResponseHead, WINDOW_FRAGMENTS,
 };
-
-/// How often a connection is checked for activity. The connection is closed if no request has arrived since the
-/// previous check and no request is running.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum number of concurrent requests per connection. Excess requests are rejected instead of applying backpressure,
 /// because the server must keep reading frames to receive window updates.
@@ -97,7 +91,7 @@ impl PeerServer {
         }
     }
 
-    /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes or times out. Requests
+    /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes. Requests
     /// that are still running are then dropped.
     pub fn serve(&self, channel: Channel, duplex: Duplex, from: SocketAddr) -> BoxFuture<'_, ()> {
         // Boxing compiles the server once, in this crate. An unboxed future is compiled in every crate that awaits it.
@@ -116,8 +110,6 @@ impl PeerServer {
             false => REQUESTS_PER_CONNECTION_MAX,
         };
         let mut running = FuturesUnordered::new();
-        let mut idle = pin!(tokio::time::sleep(IDLE_TIMEOUT));
-        let mut had_request = false;
         loop {
             tokio::select! {
                 biased;
@@ -129,7 +121,6 @@ impl PeerServer {
                         connection.send(0, PeerResponseKind::rejected("malformed request")).await;
                         return;
                     };
-                    had_request = true;
                     match request.kind {
                         Some(PeerRequestKind::WindowUpdate(frames)) => connection.extend_window(request.id, frames),
                         Some(PeerRequestKind::Cancel(_)) => connection.cancel(request.id),
@@ -139,14 +130,6 @@ impl PeerServer {
                         }
                         kind => running.push(self.handle_request(&connection, request.id, (kind, request.credentials), from)),
                     }
-                }
-                () = &mut idle => {
-                    // Checking a flag once per period is cheaper than resetting the timer for every request.
-                    if !had_request && running.is_empty() {
-                        return;
-                    }
-                    had_request = false;
-                    idle.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
                 }
             }
         }

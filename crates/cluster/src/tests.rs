@@ -2,12 +2,13 @@
 
 mod bootstrap;
 mod connection;
+mod distance;
 mod forward;
 mod joining;
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransport};
@@ -48,17 +49,22 @@ async fn wait_until(condition: impl Fn() -> bool) {
 }
 
 /// A TCP transport that simulates a lost response. If `drop_next_response` is true, it discards the next response on
-/// the service channel and closes that connection.
+/// the service channel and closes that connection. Each dial takes at least `dial_delay`.
 #[derive(Clone, Debug)]
 struct LossyTransport {
     tcp: TcpTransport,
+    dial_delay: Arc<Mutex<Duration>>,
     drop_next_response: Arc<AtomicBool>,
 }
 
 impl Dial for LossyTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let (dialing, drop_next_response) = (self.tcp.dial(address, channel), Arc::clone(&self.drop_next_response));
+        let delay = *self.dial_delay.lock().unwrap();
         Box::pin(async move {
+            if !delay.is_zero() {
+                simulate_latency(delay).await;
+            }
             let duplex = dialing.await?;
             if channel != Channel::Service {
                 return Ok(duplex);
@@ -77,6 +83,15 @@ impl Dial for LossyTransport {
             Ok(Duplex::new(tx, rx))
         })
     }
+
+    fn check_resolvable<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
+        self.tcp.check_resolvable(address)
+    }
+}
+
+/// Completes after `latency`.
+async fn simulate_latency(latency: Duration) {
+    tokio::time::timeout(latency, std::future::pending::<()>()).await.ok();
 }
 
 /// A node with its service, RPC client and RPC server.
@@ -86,6 +101,7 @@ struct TestNode {
     bootstrap: Arc<Bootstrap>,
     client: PeerClient,
     drop_next_response: Arc<AtomicBool>,
+    dial_delay: Arc<Mutex<Duration>>,
     serving: JoinHandle<()>,
     dir: TempDir,
 }
@@ -107,8 +123,10 @@ impl TestNode {
         let address = listener.local_addr().unwrap().to_string();
         let transport = LossyTransport {
             tcp: TcpTransport::new(Duration::from_secs(5), Handle::current, secrets),
+            dial_delay: Arc::default(),
             drop_next_response: Arc::default(),
         };
+        let dial_delay = Arc::clone(&transport.dial_delay);
         let drop_next_response = Arc::clone(&transport.drop_next_response);
         let node = open_node(&dir, name, &address, transport.clone()).await;
         let client = PeerClient::new(transport, Arc::new(RpcCounters::new(net)));
@@ -124,6 +142,7 @@ impl TestNode {
             bootstrap,
             client,
             drop_next_response,
+            dial_delay,
             serving,
             dir,
         }

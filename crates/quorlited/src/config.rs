@@ -131,6 +131,11 @@ pub enum ConfigError {
 }
 
 impl Config {
+    /// Returns how long an exchange with another node may make no progress; see [`net::progress_timeout`].
+    pub fn progress_timeout(&self) -> Duration {
+        net::progress_timeout(self.store.election_timeout)
+    }
+
     /// Lowers the limit on concurrent read-only database connections to `readers_max`. Has no effect if the configured
     /// limit is already lower.
     pub fn limit_readers(&mut self, readers_max: usize) {

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
-//!            ─► download backup (new node only) ─► serve inter-node port ─► join, bootstrap or resume ─► run
+//!            ─► respond to probes ─► download backup (new node only) ─► serve inter-node port
+//!            ─► join, bootstrap or resume ─► run
 //!  shutdown  cancel backup ─► leave cluster (optional) ─► transfer leadership ─► stop accepting HTTP and drain
 //!            ─► archive remaining entries ─► close inter-node port ─► close store
 //! ```
@@ -53,7 +54,7 @@ use tokio::time::error::Elapsed;
 use tracing::{info, warn};
 
 use crate::commands::recover;
-use crate::config::{Config, HttpConfig, ShutdownConfig};
+use crate::config::{Config, HttpConfig};
 use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
@@ -124,12 +125,13 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let listeners = Listeners::bind(&mut config, (&cluster_id, &secrets), fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
     let join_method = JoinMethod::from_config(&config, &service)?;
-    let api = Arc::new(ApiState::new(build_api_options(&config, &listeners), service.clone()));
+    let api = build_api_state(&config, &listeners, &service);
     let (http_shutdown, stop) = server::shutdown_channel();
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
     let random = Arc::new(SecureRandom::from_system().map_err(could_not("read a random seed"))?);
     let transport = TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
+        .with_progress_timeout(config.progress_timeout())
         .with_cluster(cluster_id)
         .with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard)?;
@@ -137,25 +139,25 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
 
     let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
     let client = PeerClient::with_access(transport, rpc_counters, access);
-    let restore = tokio::select! {
-        fetched = backups.download_backup(&config.store.dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
-        name = signals.next() => return Err(interrupted_error(name)),
-    };
-    service.open(node.clone(), Arc::new(client.clone()), random.next());
     let (dir, me) = (&config.store.dir, node.peer().clone());
     let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
+    let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
+    let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
+    let restore = tokio::select! {
+        fetched = backups.download_backup(dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
+        name = signals.next() => return Err(interrupted_error(name)),
+    };
+    service.open(node.clone(), Arc::new(client.clone()), random.next());
+    is_open.send_replace(true);
     let formation = Formation {
         node: node.clone(),
-        bootstrap: Arc::clone(&bootstrap),
-        client: client.clone(),
+        bootstrap,
+        client,
         service: service.clone(),
         random,
         is_voter: config.store.voter,
     };
-    let server = PeerServer::new(node.clone(), service.clone(), bootstrap, client);
-    let serving = serve_inter_node(listeners.inter_node, node.clone(), server);
-    let inter_node = spawn_listener("inter-node listener", serving);
     let backups = backups.start(&node, &service);
     let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
     let running = RunningServer {
@@ -179,7 +181,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     signals.ignore_further_signals();
     match config.is_ephemeral {
         true => running.stop_immediately(reason).await,
-        false => running.shutdown(reason, config.shutdown).await,
+        false => running.shutdown(reason, &config).await,
     }
 }
 
@@ -298,7 +300,7 @@ impl RunningServer {
         tokio::select! {
             name = signals.next() => StopReason::Signal(name),
             reason = self.node.wait_stopped() => stopped(reason),
-            never = search::watch_leader(&self.service) => match never {},
+            never = search::watch_leader(&self.service, config.progress_timeout()) => match never {},
             never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
         }
     }
@@ -327,7 +329,8 @@ impl RunningServer {
 
     /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error. Also fails if queued writes
     /// are lost during the shutdown.
-    async fn shutdown(mut self, reason: StopReason, shutdown: ShutdownConfig) -> Result<()> {
+    async fn shutdown(mut self, reason: StopReason, config: &Config) -> Result<()> {
+        let shutdown = &config.shutdown;
         let name = match reason {
             StopReason::Signal(name) => name,
             StopReason::Failed(error) => {
@@ -353,7 +356,7 @@ impl RunningServer {
             // A node that has left the cluster cannot submit writes.
             queue.close();
             self.service.drain(async {}, shutdown.drain_timeout).await;
-            join::leave(&self.node, &self.service)
+            join::leave(&self.node, &self.service, config.progress_timeout())
                 .await
                 .map_err(error_with_causes)?;
             info!("left the cluster");
@@ -440,6 +443,8 @@ struct Listeners {
     counters: Arc<net::ListenerCounters>,
     /// The TLS connector for outgoing connections to other nodes.
     connector: Option<tls::Connector>,
+    /// The acceptors of the ports that use TLS, by port name.
+    tls_ports: Vec<(&'static str, tls::Acceptor)>,
 }
 
 impl Listeners {
@@ -461,6 +466,8 @@ impl Listeners {
             .transpose()
             .map_err(could_not("configure TLS for the inter-node port"))?
             .unzip();
+        let tls_ports = [("http", https.clone()), ("raft", acceptor.clone())].into_iter();
+        let tls_ports = tls_ports.filter_map(|(port, tls)| Some((port, tls?))).collect();
         let counters = Arc::new(net::ListenerCounters::default());
         let address = &config.cluster.bind;
         let binding = net::PeerListener::bind(
@@ -473,6 +480,7 @@ impl Listeners {
             .await
             .map_err(could_not(format!("listen on {address} (-raft-addr)")))?
             .with_connections_max(fd_budget.inter_node.min(net::connection::CONNECTIONS_MAX))
+            .with_progress_timeout(config.progress_timeout())
             .with_cluster(cluster.clone())
             .with_tls(acceptor);
         let address = &config.http.bind;
@@ -492,24 +500,40 @@ impl Listeners {
             http,
             counters,
             connector,
+            tls_ports,
         })
     }
 }
 
-/// Accepts connections from other nodes until the task is aborted. Passes each connection to the handler for its
-/// channel, which identifies the type of traffic, e.g. Raft messages or join requests.
-async fn serve_inter_node(listener: net::PeerListener, node: Node, server: PeerServer) {
-    let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| match channel {
-        Channel::Service | Channel::Admission => {
-            let server = server.clone();
-            tokio::spawn(async move { server.serve(channel, duplex, from).await });
-        }
-        Channel::Control | Channel::Append | Channel::Bulk => {
-            let node = node.clone();
-            tokio::spawn(async move { node.serve_peer_stream(channel, duplex).await });
-        }
+/// Spawns the task that accepts connections from other nodes. It passes each connection to the handler for its channel,
+/// which identifies the type of traffic, e.g. Raft messages or join requests.
+///
+/// Connections wait until the returned sender reports that the service is open. Only a node without a cluster responds
+/// to probes before that, with an error. Otherwise new nodes that start together with `-auto-restore` would wait for
+/// each other's responses until their probes time out.
+fn serve_inter_node(
+    listener: net::PeerListener,
+    node: Node,
+    server: PeerServer,
+) -> (JoinHandle<()>, watch::Sender<bool>) {
+    let (open_sender, is_open) = watch::channel(false);
+    let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| {
+        let (node, server, mut is_open) = (node.clone(), server.clone(), is_open.clone());
+        tokio::spawn(async move {
+            let must_wait = channel != Channel::Admission || node.is_initialized();
+            if must_wait && is_open.wait_for(|is_open| *is_open).await.is_err() {
+                return;
+            }
+            match channel {
+                Channel::Service | Channel::Admission => server.serve(channel, duplex, from).await,
+                Channel::Control | Channel::Append | Channel::Bulk => node.serve_peer_stream(channel, duplex).await,
+            }
+        });
     };
-    listener.serve(accept).await;
+    (
+        spawn_listener("inter-node listener", listener.serve(accept)),
+        open_sender,
+    )
 }
 
 /// Builds the production environment: TCP connections, the real disk and clock, and background threads.
@@ -548,8 +572,8 @@ fn load_access_control(config: &Config, secrets: NodeSecrets) -> Result<AccessCo
     Ok(access.with_audit_log(audit_log.map_err(could_not("open the audit log (-audit-log)"))?))
 }
 
-fn build_api_options(config: &Config, listeners: &Listeners) -> ApiOptions {
-    ApiOptions {
+fn build_api_state(config: &Config, listeners: &Listeners, service: &Service) -> Arc<ApiState> {
+    let options = ApiOptions {
         bind: config.http.bind.clone(),
         is_loopback: listeners
             .http
@@ -567,7 +591,8 @@ fn build_api_options(config: &Config, listeners: &Listeners) -> ApiOptions {
         log_level: config.log_level.clone(),
         is_in_kubernetes: config.is_in_kubernetes,
         command_line: process::redacted_command_line(),
-    }
+    };
+    Arc::new(ApiState::new(options, service.clone()).with_tls_ports(listeners.tls_ports.clone()))
 }
 
 /// Returns the `quorlite` command that connects to this node.

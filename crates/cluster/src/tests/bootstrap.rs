@@ -12,7 +12,12 @@ use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
 use crate::{Bootstrap, Error, FormationPlan, SecretFile, bootstrap};
 
-async fn run_bootstrap(node: &TestNode, voter: bool, nodes: &[&TestNode], timeout: Duration) -> Result<(), Error> {
+pub(super) async fn run_bootstrap(
+    node: &TestNode,
+    voter: bool,
+    nodes: &[&TestNode],
+    timeout: Duration,
+) -> Result<(), Error> {
     let targets: Vec<String> = nodes.iter().map(|node| node.address().to_owned()).collect();
     let plan = FormationPlan::Bootstrap {
         targets: Arc::new(targets),

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use net::BoxFuture;
 use protocol::entry::ExtensionId;
@@ -21,7 +21,7 @@ use crate::search::{self, TargetSource};
 use crate::secret::SecretRecord;
 use crate::{Error, FormationPlan};
 
-fn join_options(targets: &[&TestNode]) -> JoinOptions {
+pub(super) fn join_options(targets: &[&TestNode]) -> JoinOptions {
     JoinOptions {
         targets: targets.iter().map(|node| node.address().to_owned()).collect(),
         passes: 1,
@@ -29,27 +29,14 @@ fn join_options(targets: &[&TestNode]) -> JoinOptions {
     }
 }
 
-/// Returns options for a join that should succeed. A single attempt times out if the leader takes more than a second to
-/// flush the membership change.
-fn retrying_join_options(targets: &[&TestNode]) -> JoinOptions {
-    JoinOptions {
-        passes: u32::MAX,
-        ..join_options(targets)
-    }
-}
-
-async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error> {
+pub(super) async fn run_join(joiner: &TestNode, options: &JoinOptions) -> Result<(), Error> {
     let joining = join::join(&joiner.node, &joiner.bootstrap, &joiner.client, true, options);
     with_timeout(joining).await
 }
 
-/// Joins through `leader`, and asserts that the first attempt succeeds unless it takes long enough to time out.
-async fn join_ok(joiner: &TestNode, leader: &TestNode) {
-    let started = Instant::now();
-    if let Err(error) = run_join(joiner, &join_options(&[leader])).await {
-        assert!(started.elapsed() >= Duration::from_secs(1), "{error}");
-        run_join(joiner, &retrying_join_options(&[leader])).await.unwrap();
-    }
+/// Joins through `leader`, and asserts that the first attempt succeeds.
+pub(super) async fn join_ok(joiner: &TestNode, leader: &TestNode) {
+    run_join(joiner, &join_options(&[leader])).await.unwrap();
 }
 
 /// Sends `request` to `address` with the RPC client of `node`.
@@ -261,7 +248,7 @@ async fn http_address_is_detected() {
 }
 
 fn make_plan(targets: &[&TestNode], expect: usize) -> FormationPlan {
-    FormationPlan::from_flags(retrying_join_options(targets), expect, Duration::from_millis(10))
+    FormationPlan::from_flags(join_options(targets), expect, Duration::from_millis(10))
 }
 
 #[tokio::test]
@@ -297,7 +284,7 @@ async fn node_that_knows_a_leader_at_startup_rejoins_if_it_was_removed() {
     let removed = &followers[0];
     leader.node.remove_member("n2", RemovalPolicy::Force).await.unwrap();
     // The node was in contact with the leader a moment ago, so its search for a leader ends immediately.
-    let plan = FormationPlan::from_flags(retrying_join_options(&[&leader]), 2, TEST_TIMEOUT);
+    let plan = FormationPlan::from_flags(join_options(&[&leader]), 2, TEST_TIMEOUT);
     removed.make_formation(true).run(plan).await.unwrap();
     assert_eq!(member_names(&leader), ["n1", "n2"]);
 }
@@ -305,7 +292,7 @@ async fn node_that_knows_a_leader_at_startup_rejoins_if_it_was_removed() {
 #[tokio::test]
 async fn leaving_node_is_removed_by_the_leader() {
     let (leader, followers) = start_cluster(1).await;
-    with_timeout(join::leave(&followers[0].node, &followers[0].service))
+    with_timeout(join::leave(&followers[0].node, &followers[0].service, TEST_TIMEOUT))
         .await
         .unwrap();
     assert_eq!(member_names(&leader), ["n1"]);

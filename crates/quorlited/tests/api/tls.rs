@@ -379,3 +379,24 @@ fn invalid_tls_files_fail_startup() {
     }
     assert!(!certificates.0.path().join("data").exists());
 }
+
+#[tokio::test]
+async fn metrics_report_when_the_current_certificates_expire() {
+    let certificates = Certificates::generate(&["node"]);
+    certificates.generate_self_signed("raft", "cluster.lan");
+    let line = "-http-cert @/node.pem -http-key @/node.key -node-cert @/raft.pem -node-key @/raft.key -node-no-verify";
+    let (_temp_dir, server) = spawn_node(&certificates.expand_args(line));
+    let server = server.with_tls(Some(certificates.make_connector("ca", None)));
+    server.wait_ready().await;
+
+    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    params.not_after = rcgen::date_time_ymd(2033, 1, 1);
+    let dir = certificates.0.path();
+    std::fs::write(dir.join("raft.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
+    std::fs::write(dir.join("raft.key"), key.serialize_pem()).unwrap();
+    let page = server.get("/metrics").await.body;
+    for sample in [r#"{port="http"} "#, "{port=\"raft\"} 1988150400\n"] {
+        let line = format!("quorlite_certificate_expiry_timestamp_seconds{sample}");
+        assert!(page.contains(&line), "{page}");
+    }
+}

@@ -2,49 +2,23 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use crate::auto_backup::wait_until;
 use crate::support::server::{Addresses, TestServer, temp_data_dir};
-
-/// How long the leader waits for a member to respond before it lets a joining node replace that member.
-const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
 
 fn copy_dir(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-r").args([from, to]).status();
     assert!(status.unwrap().success());
 }
 
-/// Starts a node in `dir` that tries to join once, and asserts that it is rejected with `reason`. Returns false instead
-/// if it was not rejected, but took so long that the join request or the leader's liveness probe may have timed out.
-async fn is_join_rejected(dir: &Path, args: &[&str], reason: &str) -> bool {
-    let started = Instant::now();
+/// Starts a node in `dir` that tries to join once, and asserts that it is rejected with `reason`.
+async fn assert_join_is_rejected(dir: &Path, args: &[&str], reason: &str) {
     let mut node = TestServer::spawn(dir, &Addresses::free(), &[args, &["-join-attempts", "1"]].concat());
-    wait_until("the join did not finish", || {
-        let log = node.log();
-        log.ends_with('\n') && (log.contains("join failed") || log.contains("joined cluster"))
-    })
-    .await;
-    if !node.log().contains(reason) {
-        assert!(started.elapsed() >= LIVENESS_PROBE_TIMEOUT, "{}", node.log());
-        return false;
-    }
     assert_eq!(node.wait_for_exit().await.code(), Some(1));
-    true
+    assert!(node.log().contains(reason), "{}", node.log());
 }
 
 #[tokio::test]
 async fn copy_of_a_running_node_is_rejected_and_no_write_is_lost() {
-    for _ in 0..5 {
-        if try_copying_a_running_node().await {
-            return;
-        }
-    }
-    panic!("the leader never rejected both copies");
-}
-
-/// Runs the test on a new cluster. Returns false if a stall may have let a copy replace the original node.
-async fn try_copying_a_running_node() -> bool {
     let (temp_dir, a_dir) = temp_data_dir();
     let [b_dir, c_dir, copied] = ["b", "c", "c2"].map(|name| temp_dir.path().join(name));
     let [a_at, b_at, c_at] = [Addresses::free(), Addresses::free(), Addresses::free()];
@@ -66,9 +40,7 @@ async fn try_copying_a_running_node() -> bool {
         ("C", "node ID C is in use by a live node at"),
         ("D", "was copied from node C, which is running at"),
     ] {
-        if !is_join_rejected(&copied, &args(name), &format!("{reason} {}", c_at.raft)).await {
-            return false;
-        }
+        assert_join_is_rejected(&copied, &args(name), &format!("{reason} {}", c_at.raft)).await;
     }
     let mut duplicate = TestServer::spawn(&copied, &Addresses::free(), &["-node-id", "C"]);
     assert_eq!(duplicate.wait_for_exit().await.code(), Some(1));
@@ -94,7 +66,6 @@ async fn try_copying_a_running_node() -> bool {
         .get("/db/query?level=linearizable&q=SELECT%20count(*)%20FROM%20t")
         .await;
     assert!(rows.body.ends_with(r#""values":[[1]]}]}"#), "{}", rows.body);
-    true
 }
 
 #[tokio::test]

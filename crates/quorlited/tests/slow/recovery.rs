@@ -216,6 +216,26 @@ async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
         drop(other);
         member.stop().await;
     }
+    // A member that has moved keeps trying too, until the other members can admit it at its new address.
+    let moved_at = Addresses::free();
+    let restart_moved = |args: &[&str]| {
+        let args = [&["-node-id=n2", "-join", &cluster.nodes[0].raft], args].concat();
+        TestServer::spawn(&cluster.dir(1), &moved_at, &args)
+    };
+    for args in [bootstrap, join] {
+        let mut moved = restart_moved(&args);
+        moved.wait_for_log("this node is a member, so it keeps trying").await;
+        let rows = moved.get("/db/query?level=none&q=SELECT+a+FROM+t").await.body;
+        assert!(rows.contains("[[250]]"), "{rows}");
+        if args == join {
+            let (http, raft) = (cluster.nodes[0].http.clone(), cluster.nodes[0].raft.clone());
+            let _first = TestServer::spawn(&cluster.dir(0), &Addresses { http, raft }, &["-node-id=n1"]);
+            let _third = restart(2, &[]);
+            moved.wait_ready().await;
+        }
+        moved.send_signal("KILL");
+        moved.wait_for_exit().await;
+    }
 }
 
 #[tokio::test]
