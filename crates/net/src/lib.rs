@@ -80,7 +80,7 @@ pub fn progress_timeout(election_timeout: Duration) -> Duration {
 #[repr(u8)]
 pub enum Channel {
     /// Raft votes, pre-votes, heartbeats, leadership transfers, and read index requests for linearizable reads. Each
-    /// request has one response, and responses arrive in request order.
+    /// request has one response. Responses may arrive in any order.
     Control = 1,
     /// Pipelined log appends. Responses arrive in request order.
     Append = 2,

@@ -133,7 +133,7 @@ pub enum ConfigError {
 impl Config {
     /// Returns how long an exchange with another node may make no progress; see [`net::progress_timeout`].
     pub fn progress_timeout(&self) -> Duration {
-        net::progress_timeout(self.store.election_timeout)
+        self.store.progress_timeout()
     }
 
     /// Lowers the limit on concurrent read-only database connections to `readers_max`. Has no effect if the configured

@@ -603,7 +603,7 @@ impl<'s> RetryState<'s> {
             }
             RouteError::Transferring => {
                 self.transfer_deadline
-                    .get_or_insert(Instant::now() + self.backend.node.stall_timeout());
+                    .get_or_insert(Instant::now() + self.backend.node.progress_timeout());
             }
             RouteError::Failed(_) => {}
         }

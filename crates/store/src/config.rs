@@ -145,10 +145,10 @@ impl Config {
         }
     }
 
-    /// Returns how long work that involves other nodes or the disk may make no progress before it is abandoned. This is
-    /// 10 seconds, unless the election timeout was raised above 2 seconds.
-    pub fn stall_timeout(&self) -> Duration {
-        Duration::from_secs(10).max(self.election_timeout.saturating_mul(5))
+    /// Returns how long work that involves other nodes or the disk may make no progress before it is abandoned. See
+    /// [`net::progress_timeout`].
+    pub fn progress_timeout(&self) -> Duration {
+        net::progress_timeout(self.election_timeout)
     }
 }
 

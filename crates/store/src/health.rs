@@ -270,6 +270,20 @@ impl ReplicaHealth {
             .is_some_and(|report| report.blocked_index.is_some())
     }
 
+    /// Returns whether the latest integrity check that `peer` reported found its database intact.
+    pub(crate) fn is_known_intact(&self, peer: NodeId) -> bool {
+        let state = self.state.lock();
+        let hashes = state
+            .peers
+            .get(&peer)
+            .into_iter()
+            .flat_map(|report| &report.state_hashes);
+        let checks = hashes.filter(|hash| hash.kind == HashKind::IntegrityCheck);
+        checks
+            .max_by_key(|hash| hash.index)
+            .is_some_and(|hash| hash.hash == INTACT)
+    }
+
     /// Returns whether any of `members` is able to apply entries, i.e. last reported neither a blocked entry nor a
     /// quarantine.
     pub(crate) fn can_any_apply_entries(&self, members: impl IntoIterator<Item = NodeId>) -> bool {

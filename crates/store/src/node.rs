@@ -493,13 +493,13 @@ impl Node {
     ///
     /// See [`Self::transfer_leadership`].
     pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
-        let (raft_node, timeout) = (&self.inner.raft_node, self.stall_timeout());
+        let (raft_node, timeout) = (&self.inner.raft_node, self.progress_timeout());
         Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic, timeout))
     }
 
-    /// Returns [`Config::stall_timeout`].
-    pub fn stall_timeout(&self) -> Duration {
-        self.inner.config.stall_timeout()
+    /// Returns [`Config::progress_timeout`].
+    pub fn progress_timeout(&self) -> Duration {
+        self.inner.config.progress_timeout()
     }
 
     /// Returns the time within which `peer` usually answers a request, or zero if that is unknown.

@@ -17,8 +17,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use service::node::ClusterMember;
 use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
-use service::route::{NodeDescription, PeerError};
 use service::route::StallRecord;
+use service::route::{NodeDescription, PeerError};
 use service::{Error, FailureKind, Permission, Service};
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};

@@ -76,7 +76,7 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
     if !is_requested || !node.is_active_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
         return;
     }
-    if let Err(error) = node.enable_change_capture(inner.config.stall_timeout()).await {
+    if let Err(error) = node.enable_change_capture(inner.config.progress_timeout()).await {
         warn!(%error, "could not enable change capture");
     }
 }

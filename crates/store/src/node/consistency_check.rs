@@ -292,7 +292,7 @@ impl HealthMonitor {
             self.verification_requested_at = Some(Instant::now());
         }
         let node = Node { inner: inner.clone() };
-        if let Err(error) = node.verify(inner.config.stall_timeout()).await {
+        if let Err(error) = node.verify(inner.config.progress_timeout()).await {
             warn!(%error, "could not start a cluster-wide database verification");
         }
     }

@@ -76,7 +76,7 @@ pub(crate) async fn enable_if_agreed(
         ..SettingsChange::default()
     };
     match (Node { inner: inner.clone() })
-        .change_settings(change, inner.config.stall_timeout())
+        .change_settings(change, inner.config.progress_timeout())
         .await
     {
         Ok(_) => info!(

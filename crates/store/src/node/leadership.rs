@@ -72,6 +72,8 @@ struct Voter {
     is_reachable: bool,
     is_quarantined: bool,
     is_blocked: bool,
+    /// True if the voter's database passed its latest integrity check.
+    is_known_intact: bool,
     has_committed_entries: bool,
 }
 
@@ -96,7 +98,15 @@ fn choose_successor(problem: Option<Problem>, priority: i64, voters: &[Voter]) -
         let Fitness {
             is_healthy, priority, ..
         } = voter.fitness;
-        (!voter.is_blocked, is_healthy, priority, voter.has_committed_entries)
+        // A quarantined leader resyncs from its successor, whose copy may have the same corruption.
+        let can_repair = problem == Some(Problem::Quarantined) && voter.is_known_intact;
+        (
+            can_repair,
+            !voter.is_blocked,
+            is_healthy,
+            priority,
+            voter.has_committed_entries,
+        )
     })
 }
 
@@ -217,6 +227,7 @@ fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
         fitness: health.peer_fitness(peer.id).unwrap_or_default(),
         is_reachable: raft_node.links.is_reachable(peer.id.0),
         is_quarantined: health.is_in_quarantine(peer.id),
+        is_known_intact: health.is_known_intact(peer.id),
         is_blocked: health.has_blocked_entry(peer.id),
         has_committed_entries: membership::match_index(metrics, peer.id.0) >= committed,
         peer,
@@ -257,7 +268,7 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
                 info!(%to, "giving up leadership to a voter with a higher priority");
             }
         }
-        let (raft_node, timeout) = (&inner.raft_node, inner.config.stall_timeout());
+        let (raft_node, timeout) = (&inner.raft_node, inner.config.progress_timeout());
         raft_node
             .transfer_leadership(Some(to), TransferOrigin::Automatic, timeout)
             .await
@@ -275,7 +286,7 @@ async fn check_before_takeover(inner: &Arc<Inner>, successor: &Peer) -> Result<(
     let (raft_node, node) = (&inner.raft_node, Node { inner: inner.clone() });
     let term = raft_node.with_metrics(|metrics| metrics.current_term);
     let index = node
-        .propose(Command::new(None), inner.config.stall_timeout())
+        .propose(Command::new(None), inner.config.progress_timeout())
         .await?
         .index;
     let has_entry = |metrics: &RaftMetrics| membership::match_index(metrics, successor.id.0).filter(|at| *at >= index);

@@ -76,17 +76,17 @@ impl StallMonitor {
 
     /// Updates and publishes the list of stalls. Called several times per second.
     pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) -> LocalCondition {
-        let (log, stall_timeout) = (inner.log.status(), inner.config.stall_timeout());
+        let (log, progress_timeout) = (inner.log.status(), inner.config.progress_timeout());
         self.fsync
             .observe(log.is_flushing.then_some(log.flushes), Instant::now());
         if !log.is_flushing {
             self.probe_disk_if_stuck(inner);
         }
         self.observe_followers(inner, metrics);
-        let has_progress = |id| self.time_without_progress(id) < stall_timeout;
+        let has_progress = |id| self.time_without_progress(id) < progress_timeout;
         let condition = LocalCondition {
             is_fsync_slow: self.fsync.is_slow(),
-            is_disk_stalled: self.fsync.running_for >= stall_timeout,
+            is_disk_stalled: self.fsync.running_for >= progress_timeout,
             is_disk_full: inner.disk_space.is_full(),
             is_replication_stalled: !self.followers.is_empty() && !membership::is_quorum(metrics, has_progress),
         };

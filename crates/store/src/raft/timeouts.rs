@@ -23,7 +23,7 @@ pub(crate) struct Timeouts {
     pub heartbeat_interval: Duration,
     /// The base election timeout, `T`.
     pub election: Duration,
-    /// See [`Config::stall_timeout`].
+    /// See [`Config::progress_timeout`].
     pub stall: Duration,
 }
 
@@ -32,7 +32,7 @@ impl Timeouts {
         Self {
             heartbeat_interval: config.heartbeat_interval,
             election: config.election_timeout,
-            stall: config.stall_timeout(),
+            stall: config.progress_timeout(),
         }
     }
 

@@ -49,9 +49,7 @@ async fn wait_for_repair(node: &Node) {
 }
 
 async fn restart_inline(cluster: &mut Cluster, node: Node, change: impl FnOnce(&Path)) -> Node {
-    let config = Config {
-        ..cluster.stop(&node).await
-    };
+    let config = cluster.stop(&node).await;
     drop(node);
     change(&config.dir);
     let node = open_with_runner(store::environment::Runner::Inline, config, &cluster.network).await;

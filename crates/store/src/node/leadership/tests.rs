@@ -19,6 +19,7 @@ fn healthy_voter(name: &str, priority: i64) -> Voter {
         is_reachable: true,
         is_quarantined: false,
         is_blocked: false,
+        is_known_intact: true,
         has_committed_entries: true,
     }
 }
@@ -52,6 +53,16 @@ fn health_outranks_priority() {
         successor(full, |c| c.fitness.disk_headroom_bytes = 1).as_deref(),
         Some("b")
     );
+}
+
+#[test]
+fn quarantined_leader_prefers_an_intact_copy() {
+    let quarantined = Some(Problem::Quarantined);
+    assert_eq!(
+        successor(quarantined, |c| c.is_known_intact = false).as_deref(),
+        Some("b")
+    );
+    assert_eq!(successor(None, |c| c.is_known_intact = false).as_deref(), Some("c"));
 }
 
 #[test]
