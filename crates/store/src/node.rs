@@ -341,7 +341,7 @@ impl Node {
             return Ok(());
         }
         let contact = self.inner.raft_node.last_leader_contact();
-        if contact.at.is_none_or(|at| at.elapsed() > freshness) {
+        if contact.request_at.is_none_or(|at| at.elapsed() > freshness) {
             return Err(Error::StaleRead);
         }
         let applied = *self.inner.raft_node.progress.applied.borrow();

@@ -146,6 +146,7 @@ impl RaftNode {
         let timeouts = links.dialer.timeouts;
         let leader_source = LeaderReadIndex {
             raft: raft.clone(),
+            ledger: progress.confirmations.clone(),
             timeout: timeouts.stall,
         };
         let follower_source = FollowerReadIndex {
@@ -220,6 +221,27 @@ impl RaftNode {
             }
             metrics.changed().await.ok()?;
         }
+    }
+
+    /// Waits until this node's role, vote or membership changes, or for `duration` at most.
+    async fn wait_for_role_change(
+        &self,
+        changes: &mut ServerMetricsWatcher,
+        duration: Duration,
+    ) -> Result<(), RaftStopped> {
+        let Ok(changed) = tokio::time::timeout(duration, changes.changed()).await else {
+            return Ok(());
+        };
+        changed.map_err(|_| RaftStopped)?;
+        // openraft publishes the full metrics after the server metrics, so another thread can still see the old ones.
+        let latest = changes.clone();
+        let is_published = |metrics: &RaftMetrics| {
+            let role = latest.borrow_watched();
+            (metrics.vote, metrics.state) == (role.vote, role.state)
+                && metrics.membership_config == role.membership_config
+        };
+        let published = self.wait_for_metrics(|metrics| is_published(metrics).then_some(()));
+        published.await.ok_or(RaftStopped)
     }
 
     /// Waits until Raft has stopped on this node. Returns the reason, or `None` after a requested shutdown.

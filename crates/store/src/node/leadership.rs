@@ -104,6 +104,7 @@ fn choose_successor(problem: Option<Problem>, priority: i64, voters: &[Voter]) -
             can_repair,
             !voter.is_blocked,
             is_healthy,
+            problem.is_none() || voter.has_committed_entries,
             priority,
             voter.has_committed_entries,
         )

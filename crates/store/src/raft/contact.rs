@@ -16,8 +16,10 @@ use crate::raft::{RaftMetrics, RaftNode, membership};
 /// The last contact with a leader, and the commit index that leaders have reported.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LeaderContactState {
-    /// Time of the last request from a leader.
+    /// When a request from a leader, or a part of a slow request, last arrived.
     pub at: Option<Instant>,
+    /// When a complete request last arrived. Only a complete request can show that this node's data is fresh.
+    pub request_at: Option<Instant>,
     /// That leader's identity.
     pub leader: u64,
     /// That leader's term.
@@ -144,6 +146,7 @@ impl RaftNode {
         let (mut contact, now) = (self.leader_contact.lock(), Instant::now());
         if term >= contact.term {
             (contact.at, contact.leader, contact.term) = (Some(now), leader, term);
+            contact.request_at = Some(now);
         }
         if contact.first_committed == 0 {
             contact.first_committed = committed;
@@ -155,11 +158,14 @@ impl RaftNode {
     }
 
     /// Records that a part of a slow append request has just arrived from the node `sender`. The request can saturate
-    /// the link, and so delay the heartbeats.
+    /// the link, and so delay the heartbeats. It does not replace them indefinitely, because its bytes keep arriving
+    /// from the socket buffers after the sender has stepped down.
     pub(super) fn record_partial_request(&self, sender: u64) {
-        let contact = self.last_leader_contact();
-        if contact.leader == sender {
-            self.record_leader_contact(sender, contact.term, 0);
+        let highest_term = self.highest_term();
+        let mut contact = self.leader_contact.lock();
+        let is_recent = contact.request_at.is_some_and(|at| at.elapsed() < self.timeouts.stall);
+        if contact.leader == sender && contact.term >= highest_term && is_recent {
+            contact.at = Some(Instant::now());
         }
     }
 

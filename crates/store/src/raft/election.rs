@@ -24,11 +24,10 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::VoteRequest;
 use protocol::Position;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
 use crate::member::Peer;
@@ -107,8 +106,8 @@ impl<'a> ElectionTimer<'a> {
             };
             if delay.is_zero() {
                 self.campaign().await?;
-            } else if let Ok(Err(_)) = timeout(delay, changes.changed()).await {
-                return Err(RaftStopped);
+            } else {
+                self.node.wait_for_role_change(changes, delay).await?;
             }
         }
         Ok(())

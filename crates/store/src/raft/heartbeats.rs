@@ -12,8 +12,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::async_runtime::watch::WatchReceiver;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::raft::messages::KeepaliveRequest;
@@ -76,9 +75,7 @@ pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) ->
             0 => Duration::MAX,
             _ => node.timeouts.heartbeat_interval,
         };
-        if let Ok(Err(_)) = timeout(delay, changes.changed()).await {
-            return Err(RaftStopped);
-        }
+        node.wait_for_role_change(changes, delay).await?;
     }
 }
 

@@ -44,6 +44,7 @@ use crate::raft::messages::{
 };
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
+use crate::raft::read_index::ConfirmationLedger;
 use crate::raft::snapshot::{self, SendOptions, Snapshot, SnapshotData};
 
 type RpcError = RPCError<TypeConfig>;
@@ -100,7 +101,8 @@ impl RaftPeerClient {
     /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
-        let term = request.vote.leader_id.term;
+        let (term, confirmations) = (request.vote.leader_id.term, &self.progress.confirmations);
+        let round = confirmations.current_round();
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
             ..AppendMessage::from(&AppendRequest {
@@ -114,6 +116,7 @@ impl RaftPeerClient {
         };
         if response.kind() != AppendResponseKind::HigherVote {
             self.link.status.record_acknowledgment(term);
+            confirmations.record(self.link.peer.id.0, term, round);
         }
         Ok(response)
     }
@@ -357,6 +360,7 @@ impl AppendPipeline {
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
+            confirmations: follower.progress.confirmations.clone(),
         });
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
@@ -382,9 +386,11 @@ impl AppendPipeline {
         }
         let result = match self.recv_response().await {
             Ok(None) => return None,
-            Ok(Some(response)) => messages::from_stream_response(response).and_then(|result| {
+            Ok(Some((response, round))) => messages::from_stream_response(response).and_then(|result| {
                 if let Ok(matched) = &result {
-                    self.follower.link.record_acknowledgment(self.follower.term);
+                    let FollowerProgress { id, term, .. } = self.follower;
+                    self.follower.link.record_acknowledgment(term);
+                    self.window.confirmations.record(id, term, round);
                     self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
@@ -403,7 +409,8 @@ impl AppendPipeline {
         }
     }
 
-    async fn recv_response(&mut self) -> io::Result<Option<AppendResponse>> {
+    /// Returns the next response, and the read confirmation round in which its request was sent.
+    async fn recv_response(&mut self) -> io::Result<Option<(AppendResponse, u64)>> {
         let timeout = self.follower.link.timeouts.stall;
         loop {
             let outstanding = !self.window.is_empty();
@@ -414,10 +421,10 @@ impl AppendPipeline {
                 biased;
                 frame = self.duplex.rx.recv() => {
                     let response = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
-                    if !self.window.release_oldest() {
+                    let Some(round) = self.window.release_oldest() else {
                         return Err(messages::invalid_data("unsolicited append response"));
-                    }
-                    return Ok(Some(response));
+                    };
+                    return Ok(Some((response, round)));
                 }
                 sent = &mut self.send_task.0, if !self.is_input_done => {
                     self.is_input_done = true;
@@ -466,8 +473,10 @@ impl FollowerProgress {
 /// Flow control for the requests in flight on one pipeline.
 struct SendWindow {
     free: Semaphore,
-    /// The number of window bytes that each request in flight occupies, oldest request first.
-    in_flight: Mutex<VecDeque<usize>>,
+    /// For each request in flight, oldest first, the number of window bytes that it occupies and the read confirmation
+    /// round in which it was sent.
+    in_flight: Mutex<VecDeque<(usize, u64)>>,
+    confirmations: Arc<ConfirmationLedger>,
 }
 
 impl SendWindow {
@@ -477,16 +486,18 @@ impl SendWindow {
         // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
-            self.in_flight.lock().push_back(cost);
+            self.in_flight
+                .lock()
+                .push_back((cost, self.confirmations.current_round()));
         }
     }
 
-    /// Frees the window capacity of the oldest request after its response has arrived. Returns false if no request was
-    /// in flight.
-    fn release_oldest(&self) -> bool {
-        let cost = self.in_flight.lock().pop_front();
-        self.free.add_permits(cost.unwrap_or(0));
-        cost.is_some()
+    /// Frees the window capacity of the oldest request after its response has arrived. Returns the request's round, or
+    /// `None` if no request was in flight.
+    fn release_oldest(&self) -> Option<u64> {
+        let (cost, round) = self.in_flight.lock().pop_front()?;
+        self.free.add_permits(cost);
+        Some(round)
     }
 
     fn is_empty(&self) -> bool {

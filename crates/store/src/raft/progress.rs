@@ -19,6 +19,7 @@ use crate::environment::{Clock, ClockMonitor};
 use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::metrics::StoreMetrics;
+use crate::raft::read_index::ConfirmationLedger;
 
 /// How long to keep retaining log entries after a snapshot transfer ends, so that the follower can catch up from the
 /// log.
@@ -59,6 +60,7 @@ pub(crate) struct NodeProgress {
     pub received_index: AtomicU64,
     /// Whether an operator requested this node's latest leadership transfer.
     pub is_transfer_manual: AtomicBool,
+    pub confirmations: Arc<ConfirmationLedger>,
     pub crash_guard: Arc<CrashGuard>,
     pub metrics: Arc<StoreMetrics>,
     /// Divergence detection and quarantine state.
@@ -82,6 +84,7 @@ impl NodeProgress {
             transfers: Mutex::new((0, None)),
             received_index: AtomicU64::new(0),
             is_transfer_manual: AtomicBool::new(false),
+            confirmations: Arc::default(),
             crash_guard,
             metrics: Arc::default(),
             health: Arc::new(health),

@@ -1,13 +1,14 @@
 //! Transfers leadership to another voter (Raft dissertation, §3.10).
 //!
-//! The leader stops accepting writes and names its successor. As soon as the successor has fsynced the whole log, it
-//! starts an election in which the voters ignore the leader's lease. If the successor makes no progress, the leader
-//! steps down instead ([`crate::raft::heartbeats`]).
+//! The leader first lets its successor catch up, because a transfer cannot be canceled. It then stops accepting writes
+//! and names the successor. As soon as the successor has fsynced the whole log, it starts an election in which the voters
+//! ignore the leader's lease. If the successor makes no progress, the leader steps down instead
+//! ([`crate::raft::heartbeats`]).
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::error::Error;
@@ -33,12 +34,31 @@ impl RaftNode {
         origin: TransferOrigin,
         timeout: Duration,
     ) -> Result<(), Error> {
-        match tokio::time::timeout(timeout, self.transfer_until_successor_is_elected(target, origin)).await {
+        let deadline = Instant::now() + timeout;
+        timeout_at(deadline, self.wait_for_successor(target)).await.map_err(|_| {
+            Error::Membership(format!(
+                "the next leader did not catch up within {timeout:?}, so leadership was not transferred; try again later"
+            ))
+        })??;
+        match timeout_at(deadline, self.transfer_until_successor_is_elected(target, origin)).await {
             Ok(done) => done,
             Err(_) => Err(Error::Membership(format!(
                 "no node took over leadership within {timeout:?}; the transfer may still complete"
             ))),
         }
+    }
+
+    /// Waits until the successor has the entries that are committed now.
+    async fn wait_for_successor(&self, target: Option<&str>) -> Result<(), Error> {
+        let before = self.leader_metrics()?;
+        let committed = before.cluster_committed.as_ref().map(|entry| entry.index);
+        let is_done = |now: &RaftMetrics| match self.choose_successor(now, target) {
+            Ok(successor) => now.current_term != before.current_term || match_index(now, successor) >= committed,
+            // The next step reports the error.
+            Err(_) => true,
+        };
+        let done = self.wait_for_metrics(|now| is_done(now).then_some(())).await;
+        done.ok_or_else(|| Error::Stopped("consensus has stopped".to_owned()))
     }
 
     /// Starts a transfer, and starts another one whenever this node is reelected instead.

@@ -175,3 +175,45 @@ async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     cluster.assert_converged(index).await;
     assert_eq!(read_ids(&follower).await, [1]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let old = cluster.leader().await;
+    execute_ok(&old, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    wait(SECOND).await;
+    let others: Vec<&Node> = cluster.nodes.iter().filter(|node| node.peer() != old.peer()).collect();
+    let delay = |from: &Node, to: &Node, delay_ms| {
+        let route = [from, to].map(|node| node.peer().name.clone());
+        let mut conditions = cluster.network.conditions.lock();
+        conditions.one_way_delays.insert(route, Duration::from_millis(delay_ms));
+    };
+    // The first acknowledgment commits the entry, and the leader sends the new commit index. The second acknowledgment
+    // names the same entry as that request, but does not answer it.
+    delay(others[0], &old, 1_200);
+    delay(others[1], &old, 1_300);
+    let write = execute(&old, &["INSERT INTO t VALUES(1)"]);
+    let depose_and_read = async {
+        wait(Duration::from_millis(10)).await;
+        others.iter().for_each(|node| delay(&old, node, 60_000));
+        let new = wait_for("a new leader", || others.iter().find(|node| node.is_active_leader())).await;
+        execute_ok(new, &["INSERT INTO t VALUES(2)"]).await;
+        assert!(old.is_active_leader(), "the old leader must not have noticed yet");
+        query(&old, "SELECT id FROM t", ReadLevel::Linearizable).await
+    };
+    let (_, read) = tokio::join!(write, depose_and_read);
+    assert!(read.is_err(), "stale read: {read:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_to_a_lagging_voter_does_not_block_writes() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let (leader, lagging) = (cluster.leader().await, cluster.follower().await);
+    let name = lagging.peer().name.clone();
+    let hung_until = Instant::now() + 60 * SECOND;
+    cluster.network.conditions.lock().hung_disks = [(name.clone(), hung_until)].into();
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    let error = leader.transfer_leadership(Some(&name), 5 * SECOND).await.unwrap_err();
+    assert!(error.to_string().contains("did not catch up"), "{error}");
+    execute_ok(&leader, &["INSERT INTO t DEFAULT VALUES"]).await;
+}

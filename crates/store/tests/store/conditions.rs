@@ -25,6 +25,8 @@ const SMALL_FRAME_BYTES_MAX: usize = 1_400;
 #[derive(Default)]
 pub struct Conditions {
     pub round_trip: Duration,
+    /// The additional delay of the frames from the first node to the second.
+    pub one_way_delays: BTreeMap<[String; 2], Duration>,
     pub fsync_time: Duration,
     /// The nodes on one side of a partition.
     pub partitioned: BTreeSet<String>,
@@ -42,6 +44,10 @@ impl Conditions {
             .get(name)
             .map(|until| until.duration_since(Instant::now()));
         hang.unwrap_or_default() + self.fsync_time.max(Duration::from_millis(1))
+    }
+
+    fn latency(&self, names: &[String; 2]) -> Duration {
+        self.round_trip / 2 + self.one_way_delays.get(names).copied().unwrap_or_default()
     }
 
     fn delivers(&self, [from, to]: &[String; 2], bytes: usize) -> bool {
@@ -90,7 +96,7 @@ async fn forward(
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {
             is_blocked |= !conditions.lock().delivers(names, frame.len());
-            let due = Instant::now() + conditions.lock().round_trip / 2;
+            let due = Instant::now() + conditions.lock().latency(names);
             if !is_blocked && send_later.send((due, frame)).await.is_err() {
                 return;
             }

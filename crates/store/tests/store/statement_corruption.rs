@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::disk::{self, FaultAction, FileFaults};
-use store::config::Config;
 use store::node::transaction::TransactionMode;
 use store::{Error, Node};
 
