@@ -146,9 +146,9 @@ pub(crate) struct Fitness {
     pub is_fsync_slow: bool,
     #[prost(bool, tag = "5")]
     pub is_disk_full: bool,
-    /// Free disk space above the watermark, in bytes.
-    #[prost(uint64, tag = "6")]
-    pub disk_headroom_bytes: u64,
+    /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full disk.
+    #[prost(bool, tag = "6")]
+    pub has_disk_headroom: bool,
     /// True if the node is the leader, and its replication to a quorum makes no progress.
     #[prost(bool, tag = "7")]
     pub is_replication_stalled: bool,

@@ -85,7 +85,7 @@ fn choose_successor(problem: Option<Problem>, priority: i64, voters: &[Voter]) -
             // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
             Some(Problem::Quarantined) => true,
             Some(Problem::Blocked) => !voter.is_blocked && fitness != Fitness::default(),
-            Some(Problem::DiskFull) => is_ready && fitness.disk_headroom_bytes >= SUCCESSOR_HEADROOM_BYTES,
+            Some(Problem::DiskFull) => is_ready && fitness.has_disk_headroom,
             Some(Problem::DiskStalled | Problem::ApplyPaused | Problem::ReplicationStalled) => is_ready,
             // Under load, a distant voter always lags a little. `check_before_takeover` lets it catch up.
             None => fitness.priority > priority && u128::from(fitness.healthy_for_ms) >= PROBATION_TIME.as_millis(),
@@ -162,7 +162,7 @@ impl LeadershipRule {
             healthy_for_ms: u64::try_from(healthy_for.as_millis()).unwrap_or(u64::MAX),
             is_fsync_slow: condition.is_fsync_slow,
             is_disk_full: condition.is_disk_full,
-            disk_headroom_bytes: inner.disk_space.headroom_bytes(),
+            has_disk_headroom: inner.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
         });
         raft_node.set_election_delay(election_delay(inner, metrics, is_healthy));

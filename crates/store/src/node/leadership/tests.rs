@@ -13,7 +13,7 @@ fn healthy_voter(name: &str, priority: i64) -> Voter {
             priority,
             is_healthy: true,
             healthy_for_ms: 60_000,
-            disk_headroom_bytes: 1 << 30,
+            has_disk_headroom: true,
             ..Fitness::default()
         },
         is_reachable: true,
@@ -50,7 +50,7 @@ fn health_outranks_priority() {
         Some("b")
     );
     assert_eq!(
-        successor(full, |c| c.fitness.disk_headroom_bytes = 1).as_deref(),
+        successor(full, |c| c.fitness.has_disk_headroom = false).as_deref(),
         Some("b")
     );
 }
