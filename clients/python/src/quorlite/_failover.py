@@ -1,0 +1,274 @@
+"""Discovers the nodes of a cluster, and resends requests as docs/connecting/retries.md specifies.
+
+The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
+The server then applies the request's write or COMMIT at most once, and reports the true outcome.
+"""
+
+import contextlib
+import json
+import logging
+import math
+import os
+import random
+import sqlite3
+import time
+import uuid
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import Any
+
+from quorlite._effects import Operation, Sleep, Spawn
+from quorlite._errors import OutcomeUnknownError, UnavailableError
+from quorlite._http import (
+    AttemptError,
+    ConnectError,
+    ConnectionLostError,
+    ConnectTimeoutError,
+    HttpClient,
+    Response,
+    UnresponsiveError,
+)
+from quorlite._nodes import Node, NodePool
+
+# The first timeout for connecting and for health checks. It doubles each time that it expires for the same request and
+# node, so a slow network delays a request but cannot make it fail forever.
+NODE_TIMEOUT_S = 3.0
+
+_BACKOFF_MIN_S = 0.005
+_BACKOFF_MAX_S = 0.2
+# The other nodes need a moment to notice that the leader has crashed. Until then, they would forward the resend to the
+# crashed leader, and one crash would count twice.
+_NODE_FAILURE_BACKOFF_S = 0.1
+# After this many node failures, a request is not executed again, because it may be what crashes the nodes.
+_NODE_FAILURES_MAX = 2
+
+_MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
+_CLUSTER_ID_PATH = "/status?key=store.cluster_id"
+
+_log = logging.getLogger("quorlite")
+
+
+def _generate_key() -> str:
+    """Returns a version 7 UUID (RFC 9562), whose timestamp lets the cluster detect that the key has expired."""
+    key = bytearray((time.time_ns() // 1_000_000).to_bytes(6, "big") + os.urandom(10))
+    key[6], key[8] = 0x70 | key[6] & 0x0F, 0x80 | key[8] & 0x3F
+    return str(uuid.UUID(bytes=bytes(key)))
+
+
+@dataclass
+class Request:
+    """A request, and the history of its attempts."""
+
+    path: str
+    body: bytes = field(repr=False)
+    # Whether the request can change the database permanently.
+    may_commit: bool = False
+    # How much of a successful response is received while the request can still be resent.
+    prefetch_bytes: float = math.inf
+    headers: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    key: str = field(default_factory=_generate_key)
+    attempts: int = 0
+    node_failures: int = 0
+    may_have_run: bool = False
+
+    def forbid_execution(self) -> None:
+        """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
+        self.may_have_run, self.node_failures = True, _NODE_FAILURES_MAX
+
+    def start_attempt(self) -> list[tuple[str, str]]:
+        """Returns the headers for the next attempt."""
+        mark = "resolve" if self.node_failures >= _NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
+        self.attempts += 1
+        return [
+            *self.headers,
+            # Unlike `Idempotency-Key`, this header lets the server cancel the write if the caller is canceled.
+            ("X-Quorlite-Proxy-Key", self.key),
+            ("X-Quorlite-Attempt", mark),
+            ("X-Quorlite-Attempt-Number", str(self.attempts - 1)),
+        ]
+
+    def make_error(self, reason: str, error_class: type[sqlite3.Error]) -> sqlite3.Error:
+        """Returns the error for a request that will not be resent."""
+        if self.may_commit and self.may_have_run:
+            return OutcomeUnknownError(
+                f"could not determine whether the write was committed: {reason}; check the data before you repeat it"
+            )
+        return error_class(reason)
+
+
+class _Retry:
+    """The timers of one request. The retry timeout starts at the first failure."""
+
+    def __init__(self, timeout_s: float) -> None:
+        self._timeout_s = timeout_s
+        self._deadline: float | None = None
+        self._backoff_s = _BACKOFF_MIN_S
+        self._timeouts: Counter[Node] = Counter()
+        self._reasons: dict[Node, str] = {}
+
+    def node_timeout_s(self, node: Node) -> float:
+        return NODE_TIMEOUT_S * 2.0 ** self._timeouts[node]
+
+    def record_failure(self, node: Node, error: AttemptError) -> None:
+        _log.info("attempt failed: %s", error)
+        self._reasons[node] = str(error)
+        self._timeouts[node] += isinstance(error, ConnectTimeoutError | UnresponsiveError)
+
+    def describe_failures(self) -> str:
+        return "; ".join(self._reasons.values())
+
+    def wait(self, delay_min_s: float = 0) -> Operation[bool]:
+        """Waits before the next attempt. Returns false if the retry timeout does not allow another one."""
+        now = time.monotonic()
+        self._deadline = self._deadline or now + self._timeout_s
+        delay_s = max(self._backoff_s * random.uniform(0.5, 1), delay_min_s)
+        self._backoff_s = min(2 * self._backoff_s, _BACKOFF_MAX_S)
+        if now + delay_s >= self._deadline:
+            return False
+        yield Sleep(delay_s)
+        return True
+
+
+class _StatusError(AttemptError):
+    """The node responded, but could not handle the request."""
+
+
+class FailoverClient:
+    """Sends requests to whichever node of a cluster is available. Not thread-safe."""
+
+    def __init__(self, pool: NodePool) -> None:
+        self.pool = pool
+        self._http = HttpClient(pool)
+
+    def close(self) -> None:
+        """Closes all network connections."""
+        self._http.close()
+
+    def find_first_node(self, timeout_s: float) -> Operation[None]:
+        """Selects a listed node that runs Quorlite. Other servers would ignore the keys and apply a write twice.
+
+        Unlike `send`, this fails at once if every node rejects the connection, which usually means a wrong URL.
+        """
+        retry = _Retry(timeout_s)
+        while True:
+            may_recover = False
+            for node in self.pool.listed:
+                try:
+                    response = yield from self._get(node, retry.node_timeout_s(node), "/version")
+                    if not response.body.startswith(b"Quorlite "):
+                        may_recover |= response.status in (502, 503, 504)
+                        raise _StatusError(node, f"not a Quorlite node, or not ready: {_describe(response)}")
+                except AttemptError as error:
+                    may_recover |= isinstance(error, ConnectTimeoutError | UnresponsiveError)
+                    retry.record_failure(node, error)
+                    self.pool.fail_over_from(node)
+                else:
+                    self.pool.current = node
+                    return
+            if not may_recover or not (yield from retry.wait()):
+                raise UnavailableError(
+                    f"could not connect to any node: {retry.describe_failures()}; check that the nodes are running, "
+                    "and that the URL and the TLS options match their configuration"
+                )
+
+    def discover(self) -> Operation[None]:
+        """Refreshes the discovered nodes. Keeps the known nodes after any failure, such as a missing permission."""
+        node = self.pool.current
+        with contextlib.suppress(AttemptError):
+            yield from self._verify(node, NODE_TIMEOUT_S)
+            cluster_id = yield from self._get_json(node, NODE_TIMEOUT_S, _CLUSTER_ID_PATH)
+            members = (yield from self._get_json(node, NODE_TIMEOUT_S, _MEMBERS_PATH)) if cluster_id else None
+            if members:
+                self.pool.set_members(cluster_id, members["nodes"])
+
+    def send(self, request: Request, timeout_s: float) -> Operation[Response]:
+        """Sends `request` until a node responds with status 200, or until `timeout_s` after the first failure.
+
+        Raises `OutcomeUnknownError` if the request may have committed, `UnavailableError` after the timeout, and
+        another `DatabaseError` if a node rejects the request.
+        """
+        if self.pool.is_initialized and self.pool.claim_discovery():
+            yield Spawn(_discover_in_background(self.pool))
+        retry = _Retry(timeout_s)
+        while True:
+            node, node_failures = self.pool.current, request.node_failures
+            try:
+                return (yield from self._attempt(request, node, retry.node_timeout_s(node)))
+            except AttemptError as error:
+                retry.record_failure(node, error)
+            has_node_failed = request.node_failures > node_failures
+            if not (yield from retry.wait(_NODE_FAILURE_BACKOFF_S if has_node_failed else 0)):
+                reason = f"no node was available for {timeout_s:g} s ({retry.describe_failures()})"
+                raise request.make_error(reason, UnavailableError)
+
+    def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
+        had_run = request.may_have_run
+        try:
+            yield from self._verify(node, timeout_s)
+            headers = request.start_attempt()
+            # Set this in advance, so that it is also correct if the caller is canceled.
+            request.may_have_run = True
+            response = yield from self._http.request(node, timeout_s, request.path, request.body, headers)
+            yield from response.receive(request.prefetch_bytes if response.status == 200 else math.inf)
+        except AttemptError as error:
+            request.may_have_run = had_run or not isinstance(error, ConnectError)
+            request.node_failures += isinstance(error, ConnectionLostError)
+            self.pool.fail_over_from(node)
+            raise
+        status = response.status
+        if status == 200:
+            return response
+        if status == 503 or (status < 500 and status != 422):
+            request.may_have_run = had_run
+        if status == 502:
+            # The node that responded is healthy. The leader behind it has failed.
+            request.node_failures += 1
+        elif status in (503, 504):
+            self.pool.fail_over_from(node)
+        else:
+            hint = "; check the user and password, or the token" if status == 401 else ""
+            reason = f"{node.address} rejected the request: {_describe(response)}{hint}"
+            raise request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
+        raise _StatusError(node, _describe(response))
+
+    def _verify(self, node: Node, timeout_s: float) -> Operation[None]:
+        """Raises `ConnectError` unless `node` is listed, or belongs to the same cluster as the listed nodes.
+
+        An advertised address such as `localhost:4001` can lead to a different cluster from the client's machine.
+        """
+        if node.is_listed or node.is_verified:
+            return
+        try:
+            cluster_id = yield from self._get_json(node, timeout_s, _CLUSTER_ID_PATH)
+        except (ConnectTimeoutError, UnresponsiveError) as error:
+            self.pool.skip(node)
+            raise ConnectTimeoutError(node, "the discovered node did not respond") from error
+        except ConnectionLostError as error:
+            raise ConnectError(node, "the discovered node closed the connection") from error
+        if cluster_id != self.pool.cluster_id:
+            raise ConnectError(node, "the discovered node is starting, or belongs to another cluster")
+        node.is_verified = True
+
+    def _get(self, node: Node, timeout_s: float, path: str) -> Operation[Response]:
+        response = yield from self._http.request(node, timeout_s, path)
+        yield from response.receive(math.inf)
+        return response
+
+    def _get_json(self, node: Node, timeout_s: float, path: str) -> Operation[Any]:
+        """Returns the parsed response, or `None` if the node did not respond with status 200 and JSON."""
+        response = yield from self._get(node, timeout_s, path)
+        with contextlib.suppress(ValueError):
+            return json.loads(response.body) if response.status == 200 else None
+        return None
+
+
+def _discover_in_background(pool: NodePool) -> Operation[None]:
+    with contextlib.closing(FailoverClient(pool)) as client:
+        yield from client.discover()
+
+
+def _describe(response: Response) -> str:
+    message = response.body.decode(errors="replace").strip()
+    with contextlib.suppress(ValueError, LookupError, TypeError):
+        message = str(json.loads(message)["error"])
+    return f"{message:.500} (status {response.status})".lstrip()

@@ -1,0 +1,170 @@
+"""Encodes and decodes version 3 of Hrana, the libSQL protocol.
+
+Queries use `/v3/cursor`, which streams rows. All other statements use `/v3/pipeline`, which reports the transaction
+state. Every request contains a batch of steps, each of which runs only if the previous step succeeded. The server
+stores nothing for a connection: each response contains a baton with the session's state, for the next request.
+"""
+
+import base64
+import json
+import math
+import sqlite3
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from quorlite._errors import make_retry_error, parse_error
+from quorlite._http import Response
+from quorlite._result import Result, RowStream
+from quorlite._values import Column, InvalidText, Value
+
+# `stored_values` preserves infinities and text that is not valid UTF-8.
+PIPELINE_PATH = "/v3/pipeline?stored_values"
+CURSOR_PATH = "/v3/cursor?stored_values"
+
+# The server's limit is 32 MiB for the whole request, including the baton.
+_STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
+
+_IS_IN_TRANSACTION = b'{"type":"not","cond":{"type":"is_autocommit"}}'
+_SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it again"
+
+_encode_string = json.JSONEncoder(ensure_ascii=False).encode
+
+
+def encode_step(sql: str, values: Sequence[Value] = ()) -> bytes:
+    """Encodes a statement with its positional arguments. Raises `DataError` if it cannot fit in a request."""
+    step = f'{{"sql":{_encode_string(sql)},"args":[{",".join(map(_encode_value, values))}]}}'.encode()
+    if len(step) > _STEP_BYTES_MAX:
+        raise sqlite3.DataError(
+            f"the statement and its parameters need {len(step)} bytes, but a request is limited to 32 MiB; "
+            "split the data into smaller values"
+        )
+    return step
+
+
+def _encode_value(value: Value) -> str:
+    if value is None:
+        return '{"type":"null"}'
+    if isinstance(value, str):
+        return f'{{"type":"text","value":{_encode_string(value)}}}'
+    if isinstance(value, int):
+        return f'{{"type":"integer","value":"{value}"}}'
+    if isinstance(value, float):
+        # JSON has no infinity, but this number overflows to it.
+        return f'{{"type":"float","value":{repr(value).replace("inf", "9e999") if math.isinf(value) else value}}}'
+    return f'{{"type":"blob","base64":"{base64.b64encode(value).decode()}"}}'
+
+
+def encode_batch(steps: Sequence[bytes], *, requires_transaction: bool) -> bytes:
+    """Encodes a batch. With `requires_transaction`, nothing runs if the session's transaction has ended."""
+    conditions = [_IS_IN_TRANSACTION if requires_transaction else b"null"]
+    conditions += (b'{"type":"ok","step":%d}' % index for index in range(len(steps) - 1))
+    return b'{"steps":[%s]}' % b",".join(
+        b'{"condition":%s,"stmt":%s}' % pair for pair in zip(conditions, steps, strict=False)
+    )
+
+
+def encode_pipeline(baton: str | None, batch: bytes) -> bytes:
+    """Returns the body for `PIPELINE_PATH`."""
+    requests = b'[{"type":"batch","batch":%s},{"type":"get_autocommit"}]' % batch
+    return b'{"baton":%s,"requests":%s}' % (json.dumps(baton).encode(), requests)
+
+
+def encode_cursor(baton: str | None, batch: bytes) -> bytes:
+    """Returns the body for `CURSOR_PATH`."""
+    return b'{"baton":%s,"batch":%s}' % (json.dumps(baton).encode(), batch)
+
+
+@dataclass
+class PipelineResponse:
+    """The outcome of a batch."""
+
+    baton: str
+    # `None` if the server ran out of memory for the response before it could report the state.
+    is_autocommit: bool | None
+    # The raw results of the steps that succeeded.
+    steps: list[Mapping[str, Any]]
+    error: sqlite3.Error | None = None
+    # Whether the step that failed was executed, and only its rows are missing.
+    is_result_lost: bool = False
+
+
+def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
+    """Parses a response from `PIPELINE_PATH`. Raises `ValueError` or `LookupError` if it is malformed."""
+    message = json.loads(body)
+    batch, state = message["results"]
+    response = PipelineResponse(message["baton"], state.get("response", {}).get("is_autocommit"), [])
+    if batch["type"] == "error":
+        response.error = parse_error(batch["error"])
+        return response
+    outcomes = batch["response"]["result"]
+    for step, error in zip(outcomes["step_results"], outcomes["step_errors"], strict=True):
+        if step is None:
+            response.error = parse_error(error) if error else make_retry_error(_SKIPPED_MESSAGE)
+            response.is_result_lost = bool(error) and error["code"] == "RESPONSE_TOO_LARGE"
+            break
+        response.steps.append(step)
+    return response
+
+
+def parse_step_result(step: Mapping[str, Any]) -> Result:
+    """Returns the columns and rows of an element of `PipelineResponse.steps`."""
+    return Result(_parse_columns(step["cols"]), deque(map(_parse_row, step["rows"])))
+
+
+def starts_with_baton(response: Response) -> bool:
+    """Returns whether a response from `CURSOR_PATH` starts as it should."""
+    return response.body.startswith(b'{"baton":')
+
+
+def parse_baton(response: Response) -> str:
+    """Returns the baton in a response from either endpoint. It is always on the first line."""
+    baton: str = json.loads(response.body.partition(b"\n")[0])["baton"]
+    return baton
+
+
+class CursorStream(RowStream):
+    """Parses a response from `CURSOR_PATH`, which has one JSON object per line. The query is the last step."""
+
+    def __init__(self, response: Response, translate_error: Callable[[Exception], Exception], step_count: int) -> None:
+        super().__init__(response, translate_error)
+        self._step_count = step_count
+        self.completed_steps = 0
+
+    def parse(self, body: bytearray, result: Result) -> bool:
+        end = body.rfind(b"\n") + 1
+        events = json.loads(b"[%s]" % body[:end].rstrip().replace(b"\n", b","))
+        del body[:end]
+        for event in events:
+            match event.get("type"):
+                case "row":
+                    result.rows.append(_parse_row(event["row"]))
+                case "step_begin":
+                    result.columns = _parse_columns(event["cols"])
+                case "step_end":
+                    self.completed_steps += 1
+                case "step_error" | "error":
+                    raise parse_error(event["error"])
+                case "replication_index" if self.completed_steps < self._step_count:
+                    raise make_retry_error(_SKIPPED_MESSAGE)
+        return self.completed_steps == self._step_count
+
+
+def _parse_columns(columns: Sequence[Mapping[str, Any]]) -> list[Column]:
+    return [Column(column["name"], column["decltype"] or "") for column in columns]
+
+
+def _parse_row(row: Sequence[Mapping[str, Any]]) -> list[Value]:
+    return [_parse_value(value) for value in row]
+
+
+def _parse_value(value: Mapping[str, Any]) -> Value:
+    if value["type"] == "integer":
+        return int(value["value"])
+    if "base64" in value:
+        # The server omits the padding, and the decoder ignores any excess.
+        data = base64.b64decode(value["base64"] + "==")
+        return data if value["type"] == "blob" else InvalidText(data)
+    result: float | str | None = value.get("value")
+    return result

@@ -1,0 +1,234 @@
+"""Sends one HTTP request to one node, and detects a frozen node while it waits.
+
+A request has no deadline, because it may be waiting for the write lock or running a long statement. Instead, a request
+that makes no progress starts health checks on another connection, and is abandoned when a health check fails.
+"""
+
+import contextlib
+import os
+import time
+import weakref
+from collections.abc import Sequence
+from typing import Any
+
+import h11
+
+from quorlite._effects import Channel, Connect, Operation, Receive, Send, Spawn
+from quorlite._nodes import HealthCheck, Node, NodePool
+from quorlite._settings import Address
+
+# The time without progress before a health check starts, and the time between two health checks.
+HEALTH_CHECK_INTERVAL_S = 0.5
+# How often a waiting request looks at the result of the health check.
+_POLL_S = 0.1
+
+
+class AttemptError(Exception):
+    """A request received no complete response. The message starts with the node's address."""
+
+    def __init__(self, node: Node, reason: object) -> None:
+        super().__init__(f"{node.address}: {str(reason) or type(reason).__name__}")
+
+
+class ConnectError(AttemptError):
+    """The request was not sent."""
+
+
+class ConnectTimeoutError(ConnectError):
+    """The request was not sent, because the connection could not be established in time."""
+
+
+class UnresponsiveError(AttemptError):
+    """The node failed a health check. The request may have taken effect."""
+
+
+class ConnectionLostError(AttemptError):
+    """The connection was lost. The request may have taken effect."""
+
+
+class _HttpConnection:
+    def __init__(self, node: Node, channel: Channel) -> None:
+        self.node = node
+        self.channel = channel
+        self.parser = h11.Connection(h11.CLIENT)
+        self._process_id = os.getpid()
+
+    def is_reusable_for(self, node: Node) -> bool:
+        # After `fork`, two processes would receive each other's responses.
+        return self.node is node and self._process_id == os.getpid() and self.channel.is_reusable()
+
+    def __del__(self) -> None:
+        self.channel.close()
+
+
+class HttpClient:
+    """Sends requests, and keeps one idle connection for the next request. Not thread-safe."""
+
+    def __init__(self, pool: NodePool) -> None:
+        self.pool = pool
+        self._idle: _HttpConnection | None = None
+        self._connections: weakref.WeakSet[_HttpConnection] = weakref.WeakSet()
+
+    def request(
+        self,
+        node: Node,
+        timeout_s: float,
+        path: str,
+        body: bytes | None = None,
+        headers: Sequence[tuple[str, str]] = (),
+    ) -> Operation["Response"]:
+        """Sends a POST request, or a GET request if there is no `body`. Returns once the status has arrived.
+
+        `timeout_s` applies to each step of connecting and of the health checks. Raises `AttemptError`.
+        """
+        connection, self._idle = self._idle, None
+        if not connection or not connection.is_reusable_for(node):
+            connection = yield from _connect(self.pool, node, node.address, timeout_s)
+            self._connections.add(connection)
+        response = Response(self, connection, _HealthMonitor(self.pool, connection, timeout_s))
+        yield from response.start(_encode_request(self.pool, connection, path, body, headers))
+        return response
+
+    def release(self, connection: _HttpConnection) -> None:
+        """Keeps a connection whose response is complete, if it can be reused."""
+        if connection.parser.our_state is connection.parser.their_state is h11.DONE:
+            connection.parser.start_next_cycle()
+            self._idle = connection
+
+    def close(self) -> None:
+        """Closes all connections, including those of unfinished responses."""
+        self._idle = None
+        for connection in list(self._connections):
+            connection.channel.close()
+
+
+class Response:
+    """A response whose body may still be arriving. Its methods raise `AttemptError`."""
+
+    def __init__(self, client: HttpClient, connection: _HttpConnection, monitor: "_HealthMonitor") -> None:
+        self.status = 0
+        self.is_complete = False
+        # The part of the body that has been received. A reader deletes what it has consumed.
+        self.body = bytearray()
+        self._client = client
+        self._connection = connection
+        self._monitor = monitor
+
+    def start(self, request: bytes) -> Operation[None]:
+        """Sends the request and waits for the status."""
+        try:
+            is_sent = yield from self._send(memoryview(request))
+            while not self.status:
+                yield from self._receive_event()
+        except BaseException:
+            self.close()
+            raise
+        if not is_sent:
+            self._connection.parser.send_failed()
+
+    def receive(self, size: float) -> Operation[None]:
+        """Waits until `body` has `size` bytes or the response is complete."""
+        try:
+            while len(self.body) < size and not self.is_complete:
+                yield from self._receive_event()
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        """Discards the rest of the response."""
+        if not self.is_complete:
+            self._connection.channel.close()
+
+    def _send(self, data: memoryview) -> Operation[bool]:
+        try:
+            while data:
+                sent = yield from self._monitor.wait(Send(self._connection.channel, data, _POLL_S))
+                data = data[sent:]
+        except OSError:
+            # A node can reject a request before it has read the body, so there may still be a response.
+            return False
+        return True
+
+    def _receive_event(self) -> Operation[None]:
+        connection = self._connection
+        try:
+            while (event := connection.parser.next_event()) is h11.NEED_DATA:
+                data = yield from self._monitor.wait(Receive(connection.channel, _POLL_S))
+                if not data and not self.status:
+                    raise ConnectionLostError(connection.node, "the connection was closed without a response")
+                connection.parser.receive_data(data)
+        except (OSError, h11.RemoteProtocolError) as error:
+            raise ConnectionLostError(connection.node, error) from error
+        if isinstance(event, h11.Response):
+            self.status = event.status_code
+        elif isinstance(event, h11.Data):
+            self.body += event.data
+        elif isinstance(event, h11.EndOfMessage):
+            self.is_complete = True
+            self._client.release(connection)
+
+
+class _HealthMonitor:
+    def __init__(self, pool: NodePool, connection: _HttpConnection, timeout_s: float) -> None:
+        self._pool = pool
+        self._node = connection.node
+        # Checking the IP address avoids a slow DNS lookup, and reaches the same node if the name has several.
+        self._address = Address(connection.channel.peer_ip, connection.node.address.port)
+        self._timeout_s = timeout_s
+
+    def wait(self, effect: Send | Receive) -> Operation[Any]:
+        """Repeats `effect` until it makes progress, for as long as the node passes its health checks."""
+        check: HealthCheck | None = None
+        alive_at = time.monotonic()
+        while (result := (yield effect)) is None:
+            if check and check.has_failed:
+                raise UnresponsiveError(self._node, "the node did not respond to a health check")
+            if check and check.finished_at is not None:
+                alive_at, check = check.finished_at, None
+            if not check and time.monotonic() - alive_at >= HEALTH_CHECK_INTERVAL_S:
+                check = yield from self._join_or_start_check(alive_at)
+        return result
+
+    def _join_or_start_check(self, alive_at: float) -> Operation[HealthCheck]:
+        check = self._node.health_check
+        is_comparable = check and check.timeout_s == self._timeout_s and check.process_id == os.getpid()
+        if not check or not is_comparable or (check.finished_at is not None and check.finished_at <= alive_at):
+            check = self._node.health_check = HealthCheck(self._timeout_s)
+            yield Spawn(self._run_check(check))
+        return check
+
+    def _run_check(self, check: HealthCheck) -> Operation[None]:
+        # Any response shows that the node is running, even an error status.
+        response = None
+        with contextlib.suppress(OSError, AttemptError):
+            connection = yield from _connect(self._pool, self._node, self._address, check.timeout_s)
+            with contextlib.closing(connection.channel) as channel:
+                request = _encode_request(self._pool, connection, "/readyz", None, ())
+                yield Send(channel, memoryview(request), check.timeout_s)
+                response = yield Receive(channel, check.timeout_s)
+        check.has_failed = not response
+        check.finished_at = time.monotonic()
+
+
+def _connect(pool: NodePool, node: Node, address: Address, timeout_s: float) -> Operation[_HttpConnection]:
+    try:
+        channel = yield Connect(address, pool.tls, node.address.host, timeout_s)
+    except TimeoutError as error:
+        raise ConnectTimeoutError(node, f"could not connect within {timeout_s:g} s") from error
+    except OSError as error:
+        raise ConnectError(node, error) from error
+    return _HttpConnection(node, channel)
+
+
+def _encode_request(
+    pool: NodePool, connection: _HttpConnection, path: str, body: bytes | None, headers: Sequence[tuple[str, str]]
+) -> bytes:
+    headers = [("Host", str(connection.node.address)), *headers]
+    if pool.settings.authorization:
+        headers.append(("Authorization", pool.settings.authorization))
+    if body is not None:
+        headers += [("Content-Type", "application/json"), ("Content-Length", str(len(body)))]
+    head = h11.Request(method="GET" if body is None else "POST", target=pool.settings.prefix + path, headers=headers)
+    parser = connection.parser
+    return parser.send(head) + parser.send(h11.Data(body or b"")) + parser.send(h11.EndOfMessage())

@@ -1,0 +1,457 @@
+"""The state of one connection: its baton, its transaction, and the rules for beginning transactions implicitly.
+
+Invariants:
+
+* Once a transaction has been lost, every statement fails until the application ends the transaction. Otherwise the
+  remaining statements would be committed without the earlier ones.
+* `commit` returns only if the transaction has committed. `rollback` always ends the transaction.
+* A request that is interrupted does not leave a transaction holding the write lock.
+"""
+
+import contextlib
+import enum
+import os
+import sqlite3
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, cast
+
+from quorlite import _hrana, _leveled_read
+from quorlite._effects import Operation, Spawn
+from quorlite._errors import (
+    OutcomeUnknownError,
+    ResultLostError,
+    RetryTransactionError,
+    UnavailableError,
+    make_retry_error,
+)
+from quorlite._failover import FailoverClient, Request
+from quorlite._http import AttemptError, Response
+from quorlite._nodes import NodePool, find_pool
+from quorlite._result import PREFETCH_BYTES, Result
+from quorlite._settings import Settings
+from quorlite._sql import Kind, Statement, scan_script, scan_statement
+from quorlite._values import Parameters, bind_parameters
+
+LEGACY_TRANSACTION_CONTROL = -1
+
+# The limits for one request of `executemany` or `executescript`. The size fits the smallest nodes.
+_BATCH_STEPS_MAX = 500
+_BATCH_BYTES_MAX = 512 * 1024
+
+# A transaction that never receives its ROLLBACK is aborted by the server, so there is no need to try for long.
+_ROLLBACK_RETRY_TIMEOUT_S = 1.0
+
+_BEGIN = _hrana.encode_step("BEGIN")
+_BEGIN_IMMEDIATE = _hrana.encode_step("BEGIN IMMEDIATE")
+_BEGIN_CONCURRENT = _hrana.encode_step("BEGIN CONCURRENT")
+_WRITE_LOCK = _hrana.encode_step("PRAGMA write_lock")
+_COMMIT = _hrana.encode_step("COMMIT")
+_ROLLBACK = _hrana.encode_step("ROLLBACK")
+
+_WRITES = (Kind.DML, Kind.OTHER_WRITE)
+
+
+class _State(enum.Enum):
+    IDLE = enum.auto()
+    OPEN = enum.auto()
+    # The transaction can no longer commit, but the application has not ended it yet.
+    ABORTED = enum.auto()
+    # COMMIT was sent, and its outcome is unknown.
+    IN_DOUBT = enum.auto()
+
+
+class Session:
+    """The protocol core of a connection. Its operations must not overlap."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.isolation_level = check_isolation_level(settings.isolation_level)
+        self.autocommit = check_autocommit(settings.autocommit)
+        self.last_insert_rowid = 0
+        self.is_closed = False
+        self._client = FailoverClient(find_pool(settings.cluster))
+        self._state = _State.IDLE
+        self._baton: str | None = None
+        # The last baton without a transaction, from which the session continues if it cannot send ROLLBACK.
+        self._idle_baton: str | None = None
+        # Whether SAVEPOINT began the transaction, so that RELEASE may commit it.
+        self._began_with_savepoint = False
+        # Whether the previous call was a commit that ended its transaction without effect. With `sqlite3`, applications
+        # repeat a commit that failed with "database is locked". That must not look like a success here.
+        self._has_commit_failed = False
+        self._process_id = os.getpid()
+
+    @property
+    def in_transaction(self) -> bool:
+        return self._state is not _State.IDLE
+
+    def check_open(self) -> None:
+        """Raises `ProgrammingError` if the session is closed."""
+        if self.is_closed:
+            raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+    def open(self) -> Operation[None]:
+        """Checks the credentials and applies the settings. The first session of a process also discovers the nodes."""
+        pool, settings = self._client.pool, self.settings
+        pragmas = [f"PRAGMA foreign_keys={settings.foreign_keys:d}"]
+        if settings.timeout is not None:
+            pragmas.append(f"PRAGMA busy_timeout={min(round(settings.timeout * 1000), 2**31 - 1)}")
+        try:
+            if not pool.is_initialized:
+                yield from self._client.find_first_node(settings.retry_timeout)
+            yield from self._run_batch([_hrana.encode_step(pragma) for pragma in pragmas], may_commit=False)
+            if not pool.is_initialized and pool.can_discover:
+                yield from self._client.discover()
+            pool.is_initialized = True
+        except BaseException:
+            self._client.close()
+            raise
+
+    def close(self) -> Operation[None]:
+        """Rolls back any transaction, and closes the network connections."""
+        try:
+            yield from self._roll_back_if_open()
+        finally:
+            self.is_closed = True
+            self._client.close()
+
+    def abandon(self) -> Operation[None] | None:
+        """Closes the session without I/O. Returns the operation that rolls back its transaction, if there is one."""
+        # A child process must not roll back the transaction of its parent.
+        must_roll_back = self.in_transaction and self._process_id == os.getpid()
+        self.is_closed, self._state = True, _State.IDLE
+        self._client.close()
+        return _roll_back_in_background(self._client.pool, self._baton) if must_roll_back else None
+
+    def execute(self, sql: str, parameters: Parameters) -> Operation[Result]:
+        """Runs one statement, after an implicit BEGIN if the transaction mode requires one."""
+        self.check_open()
+        statement = scan_statement(sql)
+        return (yield from self._execute(statement, parameters, self._choose_begin(statement)))
+
+    def execute_many(self, sql: str, parameter_sets: Iterable[Parameters]) -> Operation[Result]:
+        """Runs a DML statement for each set of parameters. Without a transaction, applies all of them or none."""
+        self._prepare_for_statement()
+        statement = scan_statement(sql)
+        if statement.kind is not Kind.DML:
+            raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
+        steps = (_hrana.encode_step(statement.sql, bind_parameters(statement, each)) for each in parameter_sets)
+        if self.in_transaction or self._choose_begin(statement):
+            return Result(changes=(yield from self._run_writes(steps, self._choose_begin(statement))))
+        try:
+            changes = yield from self._run_writes(steps, [_BEGIN_IMMEDIATE])
+            yield from self.commit()
+        except BaseException as error:
+            yield from self._roll_back_after(error)
+            raise
+        return Result(changes=changes)
+
+    def execute_script(self, sql: str) -> Operation[Result]:
+        """Runs statements in order, and stops at the first error."""
+        self.check_open()
+        statements = scan_script(sql)
+        if self.autocommit == LEGACY_TRANSACTION_CONTROL and self.in_transaction:
+            yield from self.commit()
+        start = 0
+        while start < len(statements):
+            end = start
+            while self._state is _State.OPEN and end < len(statements) and statements[end].kind in _WRITES:
+                end += 1
+            if end > start:
+                # Inside a transaction, consecutive writes can share a request.
+                yield from self._run_writes((_hrana.encode_step(each.sql) for each in statements[start:end]), [])
+            else:
+                begin = self._choose_begin(statements[start]) if self.autocommit is False else []
+                result = yield from self._execute(statements[start], (), begin)
+                while result.stream:
+                    result.rows.clear()
+                    yield from result.receive_rows(1)
+            start = max(end, start + 1)
+        return Result()
+
+    def begin_write_transaction(self) -> Operation[None]:
+        """Begins the transaction of `run_transaction`, which must not include statements that it cannot repeat."""
+        if self.in_transaction:
+            raise sqlite3.ProgrammingError("cannot call run_transaction() in a transaction; commit or roll back first")
+        yield from self.execute("BEGIN IMMEDIATE", ())
+
+    def commit(self) -> Operation[None]:
+        """Commits any transaction. After `OutcomeUnknownError`, another call determines the outcome."""
+        self.check_open()
+        if self._state is _State.ABORTED or self._has_commit_failed:
+            yield from self.rollback()
+            self._has_commit_failed = True
+            raise make_retry_error("could not commit, because the transaction was aborted earlier; run it again")
+        try:
+            if self.in_transaction:
+                yield from self._run_batch([_COMMIT], may_commit=True)
+        except sqlite3.Error:
+            self._has_commit_failed = not self.in_transaction
+            raise
+
+    def rollback(self) -> Operation[None]:
+        """Ends any transaction. It cannot commit without a COMMIT, so a failure of the request is not an error."""
+        self.check_open()
+        self._has_commit_failed = False
+        if self._state is _State.IDLE:
+            return
+        baton = self._baton
+        self._forget_transaction()
+        try:
+            self._baton = self._idle_baton = (yield from _roll_back(self._client, baton)) or self._idle_baton
+        except BaseException:
+            yield Spawn(_roll_back_in_background(self._client.pool, baton))
+            raise
+
+    def end_block(self, error_class: type[BaseException] | None) -> Operation[None]:
+        """Ends the transaction of a `with` block that raised `error_class`, or that succeeded if it is `None`."""
+        try:
+            if error_class is None:
+                yield from self.commit()
+        except BaseException as error:
+            # The transaction is still open after some errors, e.g. the violation of a deferred foreign key.
+            yield from self._roll_back_after(error)
+            raise
+        yield from self._roll_back_if_open()
+
+    def count_total_changes(self) -> Operation[int]:
+        """Returns the value of `total_changes()`, without beginning a transaction."""
+        result = yield from self._execute(scan_statement("SELECT total_changes()"), (), [])
+        return cast(int, result.rows[0][0])
+
+    def _roll_back_after(self, error: BaseException) -> Operation[None]:
+        if isinstance(error, Exception):
+            yield from self._roll_back_if_open()
+        elif self.in_transaction:
+            # The caller was interrupted, and must not wait.
+            baton = self._baton
+            self._forget_transaction()
+            yield Spawn(_roll_back_in_background(self._client.pool, baton))
+
+    def _roll_back_if_open(self) -> Operation[None]:
+        if not self.is_closed:
+            yield from self.rollback()
+
+    def _forget_transaction(self) -> None:
+        self._state, self._baton = _State.IDLE, self._idle_baton
+
+    def _prepare_for_statement(self) -> None:
+        self.check_open()
+        self._has_commit_failed = False
+        if self._state is _State.ABORTED:
+            raise make_retry_error("the transaction was aborted and had no effect; roll it back and run it again")
+        if self._state is _State.IN_DOUBT:
+            raise sqlite3.OperationalError(
+                "the outcome of the previous commit is unknown; call commit() again to determine it, or rollback() "
+                "to continue without knowing it"
+            )
+
+    def _choose_begin(self, statement: Statement) -> list[bytes]:
+        """Returns the step that begins a transaction implicitly for `statement`, or an empty list."""
+        if self.in_transaction or self.autocommit is True:
+            return []
+        needs_lock = statement.kind in _WRITES or statement.is_for_update
+        if self.autocommit is False:
+            should_begin = needs_lock or statement.kind in (Kind.QUERY, Kind.SAVEPOINT)
+        else:
+            # `sqlite3` does not recognize DML after WITH, so it commits such a statement immediately.
+            is_dml = statement.kind is Kind.DML and not statement.starts_with_cte
+            should_begin = self.isolation_level is not None and (is_dml or statement.is_for_update)
+        if not should_begin:
+            return []
+        if self.isolation_level == "CONCURRENT":
+            return [_BEGIN_CONCURRENT]
+        return [_BEGIN_IMMEDIATE if needs_lock or self.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else _BEGIN]
+
+    def _execute(self, statement: Statement, parameters: Parameters, begin: list[bytes]) -> Operation[Result]:
+        values, kind = bind_parameters(statement, parameters), statement.kind
+        if kind is Kind.EMPTY:
+            return Result()
+        if self.in_transaction and kind in (Kind.COMMIT, Kind.ROLLBACK):
+            yield from self.commit() if kind is Kind.COMMIT else self.rollback()
+            return Result()
+        self._prepare_for_statement()
+        is_autocommit = not self.in_transaction and not begin
+        if not self.in_transaction:
+            self._began_with_savepoint = is_autocommit and kind is Kind.SAVEPOINT
+        if is_autocommit and kind is Kind.QUERY:
+            request = _leveled_read.make_request(self.settings, self._baton, statement.sql, values)
+            if request:
+                response = yield from self._client.send(request, self.settings.retry_timeout)
+                return (yield from _leveled_read.QueryStream(response, self._translate_read_error).start())
+        lock = [_WRITE_LOCK] if statement.is_for_update and self.in_transaction else []
+        steps = [*begin, *lock, _hrana.encode_step(statement.sql, values)]
+        if kind is Kind.QUERY:
+            return (yield from self._run_query(steps, begins_transaction=bool(begin)))
+        if is_autocommit:
+            may_commit = kind in (*_WRITES, Kind.STANDALONE)
+        else:
+            may_commit = kind is Kind.RELEASE and self._began_with_savepoint
+        step = (yield from self._run_batch(steps, may_commit=may_commit))[-1]
+        result = _hrana.parse_step_result(step)
+        result.changes = step["affected_row_count"] if kind is Kind.DML else -1
+        return result
+
+    def _run_writes(self, steps: Iterable[bytes], begin: list[bytes]) -> Operation[int]:
+        """Runs `steps` in one transaction, which is either open or started by `begin`. Returns the changed rows."""
+        changes = 0
+        for batch in _split_into_batches(steps):
+            # The application's iterator runs between the batches, and may have used the connection.
+            self._prepare_for_statement()
+            if not self.in_transaction and not begin:
+                raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
+            if not self.in_transaction:
+                batch, self._began_with_savepoint = [*begin, *batch], False
+            results = yield from self._run_batch(batch, may_commit=False)
+            changes += sum(result["affected_row_count"] for result in results)
+            begin = []
+        return changes
+
+    def _run_query(self, steps: list[bytes], *, begins_transaction: bool) -> Operation[Result]:
+        batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction)
+        request = Request(_hrana.CURSOR_PATH, _hrana.encode_cursor(self._baton, batch), prefetch_bytes=PREFETCH_BYTES)
+        response = yield from self._send(request, may_begin=begins_transaction)
+        if not _hrana.starts_with_baton(response):
+            # A node drops the first chunks of a streamed result if the query ends before any of them was sent. Only
+            # queries outside a transaction are streamed, and those can be repeated.
+            response.close()
+            return _hrana.parse_step_result((yield from self._run_batch(steps, may_commit=False))[-1])
+        self._baton = _hrana.parse_baton(response)
+        if begins_transaction:
+            self._state = _State.OPEN
+        stream = _hrana.CursorStream(response, self._translate_read_error, len(steps))
+        try:
+            return (yield from stream.start())
+        except sqlite3.Error:
+            if begins_transaction and not stream.completed_steps:
+                # BEGIN itself has failed.
+                self._forget_transaction()
+            raise
+
+    def _translate_read_error(self, error: Exception) -> Exception:
+        if isinstance(error, AttemptError):
+            message = f"could not receive the rest of the result from {error}"
+            if not self.in_transaction:
+                return UnavailableError(f"{message}; run the query again")
+            error = make_retry_error(f"{message}; run the transaction again")
+        if isinstance(error, sqlite3.DataError) and self.in_transaction:
+            error.args = (f"{error} (a large result can be streamed only outside a transaction)",)
+        if isinstance(error, RetryTransactionError) and self._state is _State.OPEN:
+            self._state = _State.ABORTED
+        return error
+
+    def _run_batch(self, steps: Sequence[bytes], *, may_commit: bool) -> Operation[list[Mapping[str, Any]]]:
+        """Runs `steps` until one fails, and updates the state. Returns their raw results."""
+        # An unconditional COMMIT is what lets the server look up the outcome of an earlier COMMIT.
+        batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction and not may_commit)
+        request = Request(_hrana.PIPELINE_PATH, _hrana.encode_pipeline(self._baton, batch), may_commit)
+        request.may_have_run = self._state is _State.IN_DOUBT
+        response = _hrana.parse_pipeline((yield from self._send(request, may_begin=not may_commit)).body)
+        for step in response.steps:
+            if step["last_insert_rowid"] is not None:
+                self.last_insert_rowid = int(step["last_insert_rowid"])
+        self._update_state(response, may_commit=may_commit)
+        if response.is_result_lost:
+            raise ResultLostError(f"{response.error}; do not run the statement again")
+        if response.error:
+            raise response.error
+        return response.steps
+
+    def _update_state(self, response: _hrana.PipelineResponse, *, may_commit: bool) -> None:
+        error, was_in_transaction = response.error, self.in_transaction
+        if isinstance(error, OutcomeUnknownError) and was_in_transaction and may_commit:
+            # Keep the old baton, with which COMMIT can be repeated.
+            self._state = _State.IN_DOUBT
+            return
+        self._baton = response.baton
+        # A write outside a transaction cannot begin one, even if the server could not report the state.
+        is_autocommit = response.is_autocommit or (may_commit and not was_in_transaction)
+        if is_autocommit:
+            self._idle_baton = response.baton
+        is_lost = isinstance(error, RetryTransactionError | OutcomeUnknownError)
+        if is_autocommit:
+            # If the server has ended the transaction, the application still has to.
+            self._state = _State.ABORTED if is_lost and was_in_transaction and not may_commit else _State.IDLE
+        else:
+            self._state = _State.ABORTED if is_lost or response.is_autocommit is None else _State.OPEN
+
+    def _send(self, request: Request, *, may_begin: bool) -> Operation[Response]:
+        """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
+        try:
+            return (yield from self._client.send(request, self.settings.retry_timeout))
+        except BaseException as error:
+            pool = self._client.pool
+            if not self.in_transaction:
+                if request.may_have_run and (may_begin or request.may_commit):
+                    yield Spawn(_resolve_in_background(pool, request))
+                raise
+            self._state = _State.IN_DOUBT if request.may_commit and request.may_have_run else _State.ABORTED
+            # After a timeout, leave a transaction in doubt alone, so that another COMMIT can still succeed.
+            if not isinstance(error, OutcomeUnknownError):
+                yield Spawn(_roll_back_in_background(pool, self._baton))
+            raise
+
+
+def check_isolation_level(level: object) -> str | None:
+    """Returns the normalized `isolation_level`, or raises `ValueError`."""
+    if level is None:
+        return None
+    if not isinstance(level, str) or level.upper() not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT"):
+        raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE', 'EXCLUSIVE' or 'CONCURRENT'")
+    return level.upper()
+
+
+def check_autocommit(autocommit: object) -> bool | int:
+    """Returns `autocommit`, or raises `ValueError`."""
+    if isinstance(autocommit, bool):
+        return autocommit
+    if autocommit != LEGACY_TRANSACTION_CONTROL:
+        raise ValueError("autocommit must be True, False or quorlite.LEGACY_TRANSACTION_CONTROL")
+    return LEGACY_TRANSACTION_CONTROL
+
+
+def _split_into_batches(steps: Iterable[bytes]) -> Iterator[list[bytes]]:
+    """Groups `steps`. If the iterator fails, first yields the steps before the failure, as `sqlite3` would run them."""
+    batch: list[bytes] = []
+    size = 0
+    try:
+        for step in steps:
+            if batch and (len(batch) == _BATCH_STEPS_MAX or size + len(step) > _BATCH_BYTES_MAX):
+                yield batch
+                batch, size = [], 0
+            batch.append(step)
+            size += len(step)
+    except Exception:
+        if batch:
+            yield batch
+        raise
+    if batch:
+        yield batch
+
+
+def _roll_back(client: FailoverClient, baton: str | None) -> Operation[str | None]:
+    """Sends ROLLBACK. Returns the next baton, or `None` if the session cannot continue from the response."""
+    body = _hrana.encode_pipeline(baton, _hrana.encode_batch([_ROLLBACK], requires_transaction=True))
+    try:
+        response = yield from client.send(Request(_hrana.PIPELINE_PATH, body), _ROLLBACK_RETRY_TIMEOUT_S)
+    except sqlite3.Error:
+        return None
+    outcome = _hrana.parse_pipeline(response.body)
+    return outcome.baton if outcome.is_autocommit else None
+
+
+def _roll_back_in_background(pool: NodePool, baton: str | None) -> Operation[None]:
+    with contextlib.closing(FailoverClient(pool)) as client:
+        yield from _roll_back(client, baton)
+
+
+def _resolve_in_background(pool: NodePool, request: Request) -> Operation[None]:
+    """Cleans up after a request without a response, which may have begun a transaction whose baton is unknown.
+
+    A resend aborts that transaction, and prevents a write that has not been applied yet from being applied later.
+    """
+    request.forbid_execution()
+    with contextlib.closing(FailoverClient(pool)) as client, contextlib.suppress(sqlite3.Error):
+        response = yield from client.send(request, _ROLLBACK_RETRY_TIMEOUT_S)
+        response.close()
+        yield from _roll_back(client, _hrana.parse_baton(response))
