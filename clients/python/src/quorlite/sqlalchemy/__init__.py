@@ -1,0 +1,89 @@
+"""SQLAlchemy support. The dialects are registered on installation, so `create_engine("quorlite://host:4001")` works
+without importing this module.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from typing import TYPE_CHECKING, TypeVar
+
+from sqlalchemy import Connection, exc, text
+from sqlalchemy.orm import Session
+
+import quorlite
+from quorlite._retry import ATTEMPTS_DEFAULT, retry, retry_async
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncSession
+
+__all__ = ["migration_transaction", "run_async_transaction", "run_transaction"]
+
+T = TypeVar("T")
+
+_WRITE_LOCK = text("PRAGMA write_lock")
+
+
+def run_transaction(
+    make_session: Callable[[], Session],
+    work: Callable[[Session], T],
+    *,
+    lock: bool = True,
+    attempts: int = ATTEMPTS_DEFAULT,
+) -> T:
+    """Calls `work` with a new session, commits, and returns the result of `work`.
+
+    `make_session` is usually a `sessionmaker`. After `quorlite.RetryTransactionError`, runs the transaction again in
+    a new session, up to `attempts` times in total. `work` must not commit.
+
+    The transaction takes the write lock at its start, which avoids conflicts. Pass `lock=False` if `work` only reads.
+    """
+
+    def run_once() -> T:
+        with make_session() as session, session.begin():
+            if lock:
+                session.execute(_WRITE_LOCK)
+            return work(session)
+
+    return retry(run_once, attempts)
+
+
+async def run_async_transaction(
+    make_session: Callable[[], AsyncSession],
+    work: Callable[[AsyncSession], Awaitable[T]],
+    *,
+    lock: bool = True,
+    attempts: int = ATTEMPTS_DEFAULT,
+) -> T:
+    """Like `run_transaction`, for an `async_sessionmaker` and a coroutine function."""
+
+    async def run_once() -> T:
+        async with make_session() as session, session.begin():
+            if lock:
+                await session.execute(_WRITE_LOCK)
+            return await work(session)
+
+    return await retry_async(run_once, attempts)
+
+
+@contextlib.contextmanager
+def migration_transaction(connection: Connection) -> Iterator[None]:
+    """Runs a block in a transaction in which referenced tables can be rebuilt, e.g. by Alembic's batch mode.
+
+    Foreign keys are not enforced in the block, but are checked at its end. If one is violated, the transaction is
+    rolled back and `IntegrityError` is raised. See https://sqlite.org/lang_altertable.html#otheralter.
+    """
+    with connection.begin():
+        was_enforced = connection.exec_driver_sql("PRAGMA foreign_keys").scalar_one()
+        connection.exec_driver_sql("PRAGMA foreign_keys=OFF")
+    try:
+        with connection.begin():
+            connection.execute(_WRITE_LOCK)
+            yield
+            if violation := connection.exec_driver_sql("PRAGMA foreign_key_check").first():
+                table, rowid, parent, _ = violation
+                message = f"FOREIGN KEY constraint failed: row {rowid} of {table} refers to a missing row of {parent}"
+                raise exc.IntegrityError(None, None, quorlite.IntegrityError(message))
+    finally:
+        with connection.begin():
+            connection.exec_driver_sql(f"PRAGMA foreign_keys={was_enforced:d}")

@@ -1,0 +1,99 @@
+"""The blocking dialect, `quorlite://`.
+
+The driver runs with `autocommit=False`, so a transaction begins with its first statement, even if that is a read.
+The transaction takes the write lock only when it writes or runs `SELECT … FOR UPDATE`. The server validates earlier
+reads at that point, so a read-modify-write either sees the latest data or fails.
+
+The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and Alembic's SQLite support apply to it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+from urllib.parse import urlencode
+
+from sqlalchemy import URL, Connection, exc, pool
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
+
+import quorlite
+from quorlite._settings import DEFAULT_PORT, Address, parse_bool
+
+
+class QuorliteCompiler(SQLiteCompiler):
+    """Emits `FOR UPDATE`, which the driver translates to `PRAGMA write_lock`."""
+
+    def for_update_clause(self, select: Any, **kw: Any) -> str:
+        return " FOR UPDATE"
+
+
+class QuorliteDialect(SQLiteDialect):
+    """SQLAlchemy's SQLite dialect, on a Quorlite connection."""
+
+    driver = "blocking"
+    supports_statement_cache = True
+    returns_native_bytes = True
+    statement_compiler = QuorliteCompiler
+
+    @classmethod
+    def import_dbapi(cls) -> Any:
+        return quorlite
+
+    @classmethod
+    def get_pool_class(cls, url: URL) -> type[pool.Pool]:
+        return pool.QueuePool
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: URL) -> type[QuorliteDialect]:
+        from quorlite.sqlalchemy._async_dialect import AsyncQuorliteDialect
+
+        return AsyncQuorliteDialect
+
+    def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
+        query = dict(url.normalized_query)
+        hosts = [str(Address(url.host, url.port or DEFAULT_PORT))] if url.host else []
+        hosts += query.pop("host", ())
+        if not hosts or url.database:
+            raise exc.ArgumentError(
+                "invalid Quorlite URL; expected a URL without a database name, such as "
+                "quorlite://host1:4001?host=host2:4001"
+            )
+        scheme = "https" if parse_bool("tls", query.pop("tls", ["false"])[-1]) else "http"
+        options: dict[str, Any] = {"autocommit": False}
+        if url.username:
+            options.update(user=url.username, password=url.password)
+        elif url.password:
+            options.update(token=url.password)
+        return [f"{scheme}://{','.join(hosts)}?{urlencode(query, doseq=True)}"], options
+
+    def _get_server_version_info(self, connection: Connection) -> tuple[int, ...]:
+        version = connection.exec_driver_sql("SELECT sqlite_version()").scalar_one()
+        return tuple(map(int, version.split(".")))
+
+    def get_isolation_level_values(self, dbapi_connection: Any) -> Any:
+        return ["SERIALIZABLE", "AUTOCOMMIT"]
+
+    def get_isolation_level(self, dbapi_connection: Any) -> Any:
+        return "SERIALIZABLE"
+
+    def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+
+    def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
+        return dbapi_conn.autocommit is True
+
+    def do_commit(self, dbapi_connection: Any) -> None:
+        try:
+            dbapi_connection.commit()
+        except quorlite.Error:
+            # SQLAlchemy assumes that a failed COMMIT ends the transaction, and may return the connection to the pool.
+            with contextlib.suppress(quorlite.Error):
+                dbapi_connection.rollback()
+            raise
+
+    def do_ping(self, dbapi_connection: Any) -> bool:
+        # The driver reconnects by itself, so a query could only add a round trip.
+        return not dbapi_connection.closed
+
+    def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:
+        return isinstance(e, quorlite.ProgrammingError) and "closed database" in str(e)
