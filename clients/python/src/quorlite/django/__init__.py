@@ -1,0 +1,40 @@
+"""The Django database backend. Set `ENGINE` to `"quorlite.django"`, and `NAME` to the URL of the cluster.
+
+It extends Django's SQLite backend. That backend registers Python functions with SQLite, which cannot run on a server,
+so `compiler`, `_dates` and `_time_zones` replace them with plain SQL.
+"""
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from django.db import transaction
+
+from quorlite._retry import ATTEMPTS_DEFAULT, retry
+
+__all__ = ["run_transaction"]
+
+T = TypeVar("T")
+
+
+def run_transaction(work: Callable[[], T], *, using: str | None = None, attempts: int = ATTEMPTS_DEFAULT) -> T:
+    """Calls `work` in `atomic()`, and returns its result.
+
+    After `quorlite.RetryTransactionError`, runs the transaction again, up to `attempts` times in total. Inside another
+    `atomic()` block, `work` runs only once, because only the outermost transaction can be repeated.
+    """
+    if not transaction.get_autocommit(using):
+        with transaction.atomic(using):
+            return work()
+    has_committed = False
+
+    def record_commit() -> None:
+        nonlocal has_committed
+        has_committed = True
+
+    def run_once() -> T:
+        with transaction.atomic(using):
+            transaction.on_commit(record_commit, using)
+            return work()
+
+    # An `on_commit` callback runs inside `atomic()`, and its failure must not repeat the committed transaction.
+    return retry(run_once, attempts, may_retry=lambda: not has_committed)
