@@ -1,0 +1,1 @@
+"""A small bank API with FastAPI and SQLAlchemy."""
