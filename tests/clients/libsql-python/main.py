@@ -58,5 +58,21 @@ def sqlalchemy(address):
     engine.dispose()
 
 
+def run_documented_example(address):
+    """Runs the example of the Python page, and checks that its pool keeps the sessions of one thread apart."""
+    page = (pathlib.Path(__file__).resolve().parents[3] / "docs/connecting/python.md").read_text()
+    code = page.split("# libsql_example.py\n")[1].split("```")[0].replace("localhost:4001", address)
+    with create_engine(f"sqlite+libsql://{address}?secure=false").begin() as connection:
+        connection.exec_driver_sql("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER)")
+        connection.exec_driver_sql("INSERT INTO account VALUES (1, 100)")
+    variables = {}
+    exec(code, variables)
+    with variables["engine"].connect() as first, variables["engine"].connect() as second:
+        first.exec_driver_sql("DELETE FROM account")
+        assert second.exec_driver_sql("SELECT balance FROM account").all() == [(110,)]
+
+
 for address in (single_node(), three()[1]):
     sqlalchemy(address)
+if SCHEME == "http":
+    run_documented_example(single_node())
