@@ -1,0 +1,218 @@
+"""The behavior of a connection that `sqlite3` has no equivalent for."""
+
+import gc
+import os
+import socket
+import traceback
+import tracemalloc
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from support import NUMBERS, is_write_lock_free, list_numbers, wait_for_free_write_lock
+
+import quorlite
+
+
+@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
+def test_large_result_is_streamed(connect_any, consistency):
+    db = connect_any(consistency=consistency)
+    tracemalloc.start()
+    try:
+        # The result has 200 GB.
+        cursor = db.execute(NUMBERS, (10**9,))
+        for first in range(1, 30_000, 1000):
+            assert [n for n, _ in cursor.fetchmany(1000)] == list(range(first, first + 1000))
+            assert db.execute("SELECT ?", (first,)).fetchone() == (first,)
+        assert tracemalloc.get_traced_memory()[1] < 10_000_000
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
+def test_error_late_in_a_result_is_raised(connect, consistency):
+    sql = f"SELECT *, iif(n = 10000, json('{{'), 0) FROM ({NUMBERS})"
+    cursor = connect(consistency=consistency).execute(sql, (20_000,))
+    with pytest.raises(quorlite.OperationalError, match="malformed JSON"):
+        cursor.fetchall()
+    with pytest.raises(quorlite.OperationalError, match="incomplete"):
+        cursor.fetchall()
+
+
+@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
+def test_large_values(connect_any, consistency):
+    db = connect_any(consistency=consistency)
+    for size in (20_000, 100_000, 300_000):
+        values = (os.urandom(size), "é😀" * size)
+        assert db.execute("SELECT ?, ?", values).fetchall() == [values]
+
+
+def test_oversized_statement_leaves_the_transaction_usable(connect, observer):
+    db = connect()
+    db.execute("INSERT INTO t VALUES (1)")
+    with pytest.raises(quorlite.DataError, match="32 MiB"):
+        db.execute("INSERT INTO t VALUES (?)", (bytes(25 << 20),))
+    db.commit()
+    assert list_numbers(observer) == [1]
+
+
+def test_executemany_without_a_transaction_is_atomic(connect_any, observer):
+    db = connect_any(autocommit=True)
+    with pytest.raises(quorlite.IntegrityError):
+        db.executemany("INSERT INTO t VALUES (?)", [(n % 600,) for n in range(601)])
+    assert (db.in_transaction, list_numbers(observer)) == (False, [])
+    assert db.executemany("INSERT INTO t VALUES (?)", [(n,) for n in range(600)]).rowcount == 600
+    assert list_numbers(observer) == list(range(600))
+
+
+def test_executemany_can_read_from_its_own_connection(connect, observer):
+    with connect() as db:
+        db.executemany("INSERT INTO t VALUES (?)", (db.execute("SELECT ?", (n,)).fetchone() for n in range(3)))
+    assert list_numbers(observer) == [0, 1, 2]
+
+
+def test_lost_transaction_cannot_commit_its_remaining_statements(connect_any, observer):
+    db = connect_any(autocommit=False)
+    assert list_numbers(db) == []
+    observer.execute("INSERT INTO t VALUES (1)")
+    for sql in ("INSERT INTO t VALUES (2)", "INSERT INTO t VALUES (3)", "SELECT 1", "COMMIT"):
+        with pytest.raises(quorlite.RetryTransactionError):
+            db.execute(sql)
+    assert list_numbers(db) == [1]
+
+
+def test_repeating_a_failed_commit_does_not_report_success(connect, observer):
+    db = connect(isolation_level="CONCURRENT")
+    db.execute("INSERT INTO t VALUES (1)")
+    observer.execute("INSERT INTO t VALUES (1)")
+    for _ in range(3):
+        with pytest.raises(quorlite.RetryTransactionError):
+            db.commit()
+    with db:
+        db.execute("INSERT INTO t VALUES (2)")
+    assert list_numbers(observer) == [1, 2]
+
+
+@pytest.mark.parametrize("options", [{}, {"autocommit": False}])
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_only_a_locking_read_takes_the_write_lock(connect, observer, quorlite_url, options, has_begun):
+    db = connect(**options)
+    if has_begun:
+        db.execute("BEGIN")
+        db.execute("SELECT 'FOR UPDATE' FROM t")
+    assert is_write_lock_free(quorlite_url)
+    db.execute("SELECT * FROM t LIMIT ? for update", (1,))
+    assert not is_write_lock_free(quorlite_url)
+    blocked = connect(timeout=0, **options)
+    with pytest.raises(quorlite.RetryTransactionError, match="database is locked"):
+        blocked.execute("SELECT * FROM t FOR UPDATE")
+    assert not blocked.in_transaction
+
+
+def test_run_transaction_loses_no_update(connect, observer):
+    observer.execute("INSERT INTO t VALUES (0)")
+
+    def increment(db):
+        db.execute("UPDATE t SET n = ?", (list_numbers(db)[0] + 1,))
+
+    with ThreadPoolExecutor(4) as threads:
+        list(
+            threads.map(
+                lambda db: [quorlite.run_transaction(db, increment) for _ in range(10)], [connect() for _ in range(4)]
+            )
+        )
+    assert list_numbers(observer) == [40]
+
+
+@pytest.mark.parametrize(
+    ("error", "calls"), [(quorlite.RetryTransactionError, 3), (quorlite.OutcomeUnknownError, 1), (KeyError, 1)]
+)
+def test_run_transaction_retries_only_transactions_without_effect(connect, observer, error, calls):
+    db, attempts = connect(), []
+
+    def work(db):
+        attempts.append(db.execute("INSERT INTO t VALUES (1)"))
+        raise error
+
+    with pytest.raises(error):
+        quorlite.run_transaction(db, work, attempts=3)
+    assert (len(attempts), db.in_transaction, list_numbers(observer)) == (calls, False, [])
+
+
+def test_run_transaction_leaves_an_open_transaction_alone(connect, observer):
+    db = connect()
+    db.execute("INSERT INTO t VALUES (1)")
+    with pytest.raises(quorlite.ProgrammingError, match="in a transaction"):
+        quorlite.run_transaction(db, list_numbers)
+    assert list_numbers(db) == [1]
+
+
+def test_dropped_connection_releases_the_write_lock(observer, quorlite_url):
+    quorlite.connect(quorlite_url).execute("INSERT INTO t VALUES (1)")
+    gc.collect()
+    wait_for_free_write_lock(quorlite_url)
+    assert list_numbers(observer) == []
+
+
+def test_closed_and_unsupported_operations(connect):
+    db = connect()
+    with pytest.raises(quorlite.NotSupportedError, match="extension"):
+        db.create_function("twice", 1, lambda n: 2 * n)
+    cursor = db.execute("SELECT 1")
+    db.close()
+    for call in (cursor.fetchone, db.cursor, db.commit, db.rollback):
+        with pytest.raises(quorlite.ProgrammingError, match="closed database"):
+            call()
+
+
+@pytest.mark.parametrize(
+    ("url", "options", "message"),
+    [
+        ("app.db", {}, "invalid URL"),
+        ("http://a:99999", {}, "invalid URL"),
+        ("http://a,,b", {}, "invalid URL"),
+        ("https://a,http://b", {}, "invalid URL"),
+        ("http://ada:hunter2/x@a", {}, "invalid URL"),
+        ("http://ada:hunter2#@a", {}, "invalid URL"),
+        ("http://a?password=hunter2", {}, "unknown parameter"),
+        ("http://a", {"token": "hunter2\r\nHost: b"}, "invalid token"),
+        ("http://ada:hunter2@a", {"token": "hunter2"}, "only one"),
+        ("http://a", {"password": "hunter2"}, "requires a user"),
+        ("http://a", {"ca_cert": "ca.pem"}, "https://"),
+        ("http://a", {"auth_token": "hunter2"}, "unknown option 'auth_token'"),
+        ("http://a?consistency=eventual", {}, "linearizable"),
+        ("http://a?freshness=5", {}, "requires consistency"),
+        ("http://a?retry_timeout=-1", {}, "number of seconds"),
+        ("http://a?discover=maybe", {}, "true or false"),
+    ],
+)
+def test_invalid_settings(url, options, message):
+    with pytest.raises(quorlite.ProgrammingError, match=message) as raised:
+        quorlite.connect(url, **options)
+    assert "hunter2" not in "".join(traceback.format_exception(raised.value))
+
+
+def test_first_connect_skips_dead_nodes_and_fails_at_once_without_any(connect_any, quorlite_url):
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        dead = f"http://127.0.0.1:{unused.getsockname()[1]}"
+        with pytest.raises(quorlite.UnavailableError, match=f"could not connect to any node: {dead[7:]}"):
+            connect_any(dead, retry_timeout=3600)
+        assert connect_any(f"{dead},{quorlite_url}").execute("SELECT 1").fetchone() == (1,)
+
+
+def test_other_servers_are_rejected(quorlite_url):
+    with pytest.raises(quorlite.UnavailableError, match="not a Quorlite node"):
+        quorlite.connect(f"{quorlite_url}/other")
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_forked_process_uses_its_own_socket(connect):
+    db = connect()
+    child = os.fork()
+    try:
+        is_correct = all(db.execute("SELECT ?", (child + n,)).fetchone() == (child + n,) for n in range(50))
+    except Exception:
+        is_correct = False
+    if child == 0:
+        os._exit(0 if is_correct else 1)
+    assert (is_correct, os.waitpid(child, 0)[1]) == (True, 0)

@@ -1,0 +1,139 @@
+"""Loses the response to one chosen request, and checks what the application sees and what the database contains."""
+
+import socket
+import threading
+import time
+
+import pytest
+from support import NUMBERS, list_numbers, wait_for_free_write_lock
+
+import quorlite
+from quorlite import _failover
+
+
+@pytest.mark.parametrize(("losses", "marks"), [(1, ["first", "resend"]), (2, ["first", "resend", "resolve"])])
+def test_write_is_applied_once(connect_any, proxy, observer, losses, marks):
+    db = connect_any(proxy.url, autocommit=True)
+    proxy.inject("lose", "INSERT", losses)
+    cursor = db.execute("INSERT INTO t SELECT count(*) FROM t RETURNING n")
+    assert (cursor.fetchall(), cursor.rowcount, cursor.lastrowid) == ([(0,)], 1, 1)
+    assert (proxy.marks, list_numbers(observer)) == (marks, [0])
+
+
+@pytest.mark.parametrize("pattern", ["BEGIN", "COMMIT"])
+def test_transaction_is_applied_once(connect_any, proxy, observer, pattern):
+    db = connect_any(proxy.url)
+    proxy.inject("lose", pattern)
+    db.execute("INSERT INTO t SELECT count(*) FROM t")
+    db.commit()
+    assert (proxy.marks, list_numbers(observer)) == (["first", "resend"], [0])
+
+
+def test_release_that_commits_is_applied_once(connect, proxy, observer):
+    db = connect(proxy.url, autocommit=True)
+    proxy.inject("lose", "RELEASE")
+    db.executescript("SAVEPOINT s; INSERT INTO t SELECT count(*) FROM t; RELEASE s")
+    assert (db.in_transaction, proxy.marks, list_numbers(observer)) == (False, ["first", "resend"], [0])
+
+
+def test_lost_statement_restarts_its_transaction(connect, proxy, observer):
+    proxy.inject("lose", "INSERT")
+    quorlite.run_transaction(connect(proxy.url), lambda db: db.execute("INSERT INTO t SELECT count(*) FROM t"))
+    assert (proxy.marks, list_numbers(observer)) == (["first", "resend", "first"], [0])
+
+
+def test_large_returning_result_is_reported_as_lost(connect, proxy, observer):
+    db = connect(proxy.url, autocommit=True)
+    proxy.inject("lose", "INSERT")
+    with pytest.raises(quorlite.ResultLostError):
+        db.execute("INSERT INTO t SELECT count(*) FROM t RETURNING zeroblob(100000)")
+    assert list_numbers(db) == [0]
+
+
+def test_unknown_write_is_not_reported_as_retryable(connect_any, proxy, observer):
+    db = connect_any(proxy.url, autocommit=True, retry_timeout=0)
+    proxy.inject("lose", "INSERT")
+    with pytest.raises(quorlite.OutcomeUnknownError):
+        db.execute("INSERT INTO t VALUES (1)")
+    assert list_numbers(db) == [1]
+    proxy.inject("lose", "SELECT")
+    with pytest.raises(quorlite.UnavailableError):
+        list_numbers(db)
+
+
+def test_second_commit_determines_an_unknown_outcome(connect_any, proxy, observer):
+    db = connect_any(proxy.url, retry_timeout=0)
+    db.execute("INSERT INTO t SELECT count(*) FROM t")
+    proxy.inject("lose", "COMMIT")
+    with pytest.raises(quorlite.OutcomeUnknownError):
+        db.commit()
+    with pytest.raises(quorlite.OperationalError, match="call commit"):
+        db.execute("SELECT 1")
+    db.commit()
+    assert (db.in_transaction, list_numbers(db)) == (False, [0])
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_statement_without_a_response_releases_the_write_lock(connect, proxy, observer, quorlite_url, has_begun):
+    db = connect(proxy.url, retry_timeout=0)
+    if has_begun:
+        db.execute("INSERT INTO t VALUES (1)")
+    proxy.inject("lose", "INSERT")
+    with pytest.raises(quorlite.UnavailableError):
+        db.execute("INSERT INTO t VALUES (2)")
+    wait_for_free_write_lock(quorlite_url)
+    if has_begun:
+        with pytest.raises(quorlite.RetryTransactionError):
+            db.commit()
+    assert list_numbers(db) == []
+
+
+def test_interrupted_result_is_not_truncated_silently(connect_any, proxy):
+    cursor = connect_any(proxy.url).execute(NUMBERS, (10**9,))
+    proxy.disconnect_all()
+    with pytest.raises(quorlite.UnavailableError, match="rest of the result"):
+        cursor.fetchall()
+
+
+def test_closed_idle_connection_does_not_abort_a_transaction(connect_any, proxy, observer):
+    db = connect_any(proxy.url)
+    db.execute("INSERT INTO t VALUES (1)")
+    proxy.disconnect_all()
+    db.execute("INSERT INTO t VALUES (2)")
+    db.commit()
+    assert list_numbers(observer) == [1, 2]
+
+
+def test_frozen_node_is_abandoned(connect_any, proxy, observer, quorlite_url):
+    db = connect_any(f"{proxy.url},{quorlite_url}", autocommit=True)
+    proxy.inject("withhold", "INSERT")
+    proxy.is_frozen = True
+    db.execute("INSERT INTO t SELECT count(*) FROM t")
+    assert (proxy.marks, list_numbers(observer)) == (["first"], [0])
+
+
+def test_waiting_for_the_write_lock_is_not_a_failure(connect_any, proxy, observer):
+    db = connect_any(proxy.url, autocommit=True, retry_timeout=0)
+    observer.execute("BEGIN IMMEDIATE")
+    observer.execute("INSERT INTO t VALUES (1)")
+    holder = threading.Timer(_failover.NODE_TIMEOUT_S + 1.5, observer.commit)
+    holder.start()
+    db.execute("INSERT INTO t SELECT max(n) + 1 FROM t")
+    holder.join()
+    assert list_numbers(observer) == [1, 2]
+
+
+def test_timeouts_adapt_to_a_slow_network(connect_any, proxy, observer, monkeypatch):
+    # With these numbers, a DNS lookup and a round trip both take longer than the first timeouts.
+    monkeypatch.setattr(_failover, "NODE_TIMEOUT_S", 0.2)
+    db = connect_any(proxy.url.replace("127.0.0.1", "localhost"), autocommit=True)
+    look_up = socket.getaddrinfo
+
+    def look_up_slowly(host, *args, **kwargs):
+        time.sleep(0.5 if host == "localhost" else 0)
+        return look_up(host, *args, **kwargs)
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up_slowly)
+    proxy.delay_s = 1.5
+    db.execute("INSERT INTO t SELECT count(*) FROM t")
+    assert list_numbers(observer) == [0]

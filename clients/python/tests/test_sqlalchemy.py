@@ -1,0 +1,203 @@
+"""Concurrency and migrations with SQLAlchemy. The compliance suites are in ../suites."""
+
+import asyncio
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from alembic import command
+from alembic.config import Config
+from sqlalchemy import create_engine, exc, inspect, select, text
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
+from support import NUMBERS, is_write_lock_free, read_example_file, wait_for_free_write_lock
+
+import quorlite
+from quorlite.sqlalchemy import run_async_transaction, run_transaction
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Counter(Base):
+    __tablename__ = "counter"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    value: Mapped[int] = mapped_column(default=0)
+
+
+@pytest.fixture
+def url(quorlite_url):
+    return quorlite_url.replace("http", "quorlite")
+
+
+@pytest.fixture
+def engine(url):
+    engine = create_engine(url)
+    yield engine
+    engine.dispose()
+
+
+@pytest.fixture
+def sessions(engine):
+    Base.metadata.create_all(engine)
+    sessions = sessionmaker(engine)
+    with sessions.begin() as session:
+        session.add_all([Counter(id=1), Counter(id=2)])
+    return sessions
+
+
+def read_values(sessions):
+    with sessions() as session:
+        return session.scalars(select(Counter.value).order_by(Counter.id)).all()
+
+
+def test_duplicate_key_is_an_integrity_error(sessions):
+    with pytest.raises(exc.IntegrityError, match="UNIQUE"), sessions.begin() as session:
+        session.add(Counter(id=1))
+
+
+@pytest.mark.parametrize("reads_first", [False, True])
+def test_for_update_loses_no_increment(sessions, reads_first):
+    def increment(_):
+        with sessions.begin() as session:
+            if reads_first:
+                session.get(Counter, 2)
+            session.scalars(select(Counter).filter_by(id=1).limit(1).with_for_update()).one().value += 1
+
+    with ThreadPoolExecutor(8) as threads:
+        list(threads.map(increment, range(40)))
+    assert read_values(sessions) == [40, 0]
+
+
+def test_sessions_in_one_thread_are_isolated(sessions):
+    with sessions() as writer, sessions() as reader:
+        writer.add(Counter(id=3))
+        writer.flush()
+        assert reader.get(Counter, 3) is None
+        reader.commit()
+    assert read_values(sessions) == [0, 0]
+
+
+def test_read_takes_no_lock_and_stale_write_fails(sessions, quorlite_url):
+    with sessions() as slow:
+        counter = slow.get(Counter, 1)
+        assert is_write_lock_free(quorlite_url)
+        with sessions.begin() as fast:
+            fast.get(Counter, 1).value += 10
+        counter.value += 1
+        with pytest.raises(exc.OperationalError) as raised:
+            slow.commit()
+    assert isinstance(raised.value.orig, quorlite.RetryTransactionError)
+    assert read_values(sessions) == [10, 0]
+
+
+def test_run_transaction_retries_a_conflict(sessions):
+    def add_one(session):
+        counter = session.get(Counter, 1)
+        if counter.value == 0:
+            with sessions.begin() as other:
+                other.get(Counter, 1).value = 10
+        counter.value += 1
+
+    run_transaction(sessions, add_one, lock=False)
+    assert read_values(sessions) == [11, 0]
+
+
+def test_savepoint_as_the_first_statement_does_not_commit(sessions):
+    with sessions() as session:
+        with session.begin_nested():
+            session.add(Counter(id=3))
+        session.rollback()
+    assert read_values(sessions) == [0, 0]
+
+
+def test_failed_commit_does_not_leak_into_the_pool(engine, sessions, quorlite_url):
+    with engine.begin() as connection:
+        connection.exec_driver_sql("CREATE TABLE child (parent REFERENCES counter DEFERRABLE INITIALLY DEFERRED)")
+    with engine.connect() as connection:
+        connection.exec_driver_sql("INSERT INTO child VALUES (9)")
+        with pytest.raises(exc.IntegrityError):
+            connection.commit()
+    assert is_write_lock_free(quorlite_url)
+
+
+def test_autocommit_is_reset_by_the_pool(engine, sessions):
+    for options, value in (({"isolation_level": "AUTOCOMMIT"}, 1), ({}, 2)):
+        with engine.connect().execution_options(**options) as connection:
+            connection.execute(text("UPDATE counter SET value = :value"), {"value": value})
+    assert read_values(sessions) == [1, 1]
+
+
+def test_database_name_is_rejected():
+    with pytest.raises(exc.ArgumentError, match="without a database name"):
+        create_engine("quorlite://localhost/app")
+
+
+def test_asyncio(url, sessions, quorlite_url):
+    async def increment(session):
+        (await session.get(Counter, 1, with_for_update=True)).value += 1
+
+    async def run_forever(session):
+        await increment(session)
+        await session.execute(text(f"SELECT count(*) FROM ({NUMBERS.replace('?', '-1')})"))
+
+    async def main():
+        engine = create_async_engine(url, pool_pre_ping=True)
+        make_session = async_sessionmaker(engine)
+        await asyncio.gather(*(run_async_transaction(make_session, increment, lock=False) for _ in range(20)))
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(run_async_transaction(make_session, run_forever), 0.5)
+        await asyncio.to_thread(wait_for_free_write_lock, quorlite_url)
+        autocommit = engine.execution_options(isolation_level="AUTOCOMMIT")
+        async with autocommit.connect() as connection, connection.stream(text(NUMBERS.replace("?", "-1"))) as rows:
+            assert len(await rows.fetchmany(10_000)) == 10_000
+        await engine.dispose()
+
+    asyncio.run(main())
+    assert read_values(sessions) == [20, 0]
+
+
+def create_alembic_project(directory, url, revisions):
+    config = Config(directory / "alembic.ini")
+    config.set_main_option("script_location", str(directory / "migrations"))
+    command.init(config, str(directory / "migrations"))
+    for number, body in enumerate(revisions, 1):
+        header = f"revision, down_revision = '{number}', {str(number - 1) if number > 1 else None!r}"
+        code = f"import sqlalchemy as sa\nfrom alembic import op\n{header}\ndef upgrade():{body}"
+        (directory / "migrations" / "versions" / f"{number}.py").write_text(code)
+    # Without a file, the default env.py leaves the logging configuration alone.
+    config = Config()
+    config.set_main_option("script_location", str(directory / "migrations"))
+    config.set_main_option("sqlalchemy.url", url)
+    return config
+
+
+CREATE_TABLES = """
+    op.create_table("users", sa.Column("id", sa.Integer, primary_key=True), sa.Column("email", sa.Text))
+    op.create_table("posts", sa.Column("author", sa.Integer, sa.ForeignKey("users.id", ondelete="CASCADE")))
+    op.execute("INSERT INTO users VALUES (1, 'ada')")
+    op.execute("INSERT INTO posts VALUES (1)")
+"""
+REBUILD_USERS = """
+    with op.batch_alter_table("users") as batch:
+        batch.alter_column("email", nullable=False)
+"""
+
+
+def test_alembic_default_environment_rolls_back_a_failed_revision(tmp_path, url, engine, quorlite_db):
+    config = create_alembic_project(tmp_path, url, [CREATE_TABLES, REBUILD_USERS])
+    with pytest.raises(exc.DatabaseError, match="foreign"):
+        command.upgrade(config, "head")
+    assert inspect(engine).get_table_names() == ["alembic_version", "posts", "users"]
+    assert quorlite_db.execute("SELECT * FROM alembic_version, posts").fetchall() == [("1", 1)]
+
+
+def test_alembic_documented_environment_rebuilds_a_referenced_table(tmp_path, url, engine, quorlite_db):
+    config = create_alembic_project(tmp_path, url, [CREATE_TABLES, REBUILD_USERS, ' op.execute("DELETE FROM users")'])
+    (tmp_path / "migrations" / "env.py").write_text(read_example_file("docs/guides/schema-migrations.md", "env.py"))
+    command.upgrade(config, "2")
+    with pytest.raises(exc.IntegrityError, match="row 1 of posts"):
+        command.upgrade(config, "3")
+    assert not inspect(engine).get_columns("users")[1]["nullable"]
+    assert quorlite_db.execute("SELECT * FROM alembic_version, posts, users").fetchall() == [("2", 1, 1, "ada")]
