@@ -16,7 +16,8 @@ jobs:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
         # need Docker, systemd or micromamba.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, supervisor, applications, docs]
+          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, python, supervisor,
+           applications, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:

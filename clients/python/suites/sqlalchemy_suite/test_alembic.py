@@ -1,0 +1,3 @@
+"""Alembic's suite for third-party dialects, unmodified."""
+
+from alembic.testing.suite import *  # noqa: F403
