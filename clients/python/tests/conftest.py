@@ -6,7 +6,7 @@ import os
 import shutil
 
 import pytest
-from cluster import STABLE_LEADER_FLAGS, Cluster
+from cluster import Cluster
 from fault_proxy import FaultProxy
 from secure_node import start_secure_node
 from support import BlockingFacade
@@ -32,7 +32,7 @@ def make_cluster(tmp_path_factory):
     """Creates clusters that have not been started yet."""
     binary = shutil.which(os.environ.get("QUORLITED", "quorlited"))
     with contextlib.ExitStack() as stack:
-        yield lambda size=3, flags=STABLE_LEADER_FLAGS: stack.enter_context(
+        yield lambda size=3, flags=(): stack.enter_context(
             Cluster(size, binary, flags, directory=tmp_path_factory.mktemp("cluster"))
         )
 

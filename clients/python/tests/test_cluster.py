@@ -5,7 +5,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import STABLE_LEADER_FLAGS, wait_for
+from cluster import wait_for
 from support import list_numbers, make_url
 
 import quorlite
@@ -92,7 +92,7 @@ def test_discovered_nodes_replace_a_frozen_leader(make_cluster, connect):
 
 
 def test_advertised_address_of_another_cluster_is_not_used(make_cluster, connect, observer, quorlite_url):
-    flags = (*STABLE_LEADER_FLAGS, "-http-adv-addr", quorlite_url.removeprefix("http://"))
+    flags = ("-http-adv-addr", quorlite_url.removeprefix("http://"))
     cluster = start_with_all_members(make_cluster(flags=flags))
     first, second = cluster.followers()
     only_first = connect(make_url(first), autocommit=True, retry_timeout=2)
