@@ -21,8 +21,8 @@ mod transport;
 
 use std::sync::Arc;
 
-use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
+use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
 use memory::OutputBuffer;
 use service::session::AttemptError;
@@ -34,7 +34,7 @@ use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::plan::plan_request;
-use crate::libsql::results::{ResultFormat, ResultWriter, ValueEncoding};
+use crate::libsql::results::{CursorChunk, ResultFormat, ResultWriter, ValueEncoding};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, serve_request};
 use crate::request::ApiRequest;
@@ -204,8 +204,14 @@ async fn stream_cursor_response(
     // If the batch finishes before the first chunk is full, send a complete body instead of streaming.
     let first = tokio::select! {
         biased;
-        (finished, body) = &mut work => {
-            return finished.map(|()| ok_response(CURSOR_CONTENT_TYPE, body));
+        (finished, mut rest) = &mut work => {
+            finished?;
+            if chunks.is_empty() {
+                return Ok(ok_response(CURSOR_CONTENT_TYPE, rest));
+            }
+            // The batch queued chunks and then finished, without waiting in between.
+            let queued: Vec<_> = std::iter::from_fn(|| chunks.try_recv().ok()).collect();
+            return Ok(cursor_response(iter(queued).chain(iter([Ok(rest.take())]))));
         }
         first = chunks.recv() => first,
     };
@@ -217,8 +223,12 @@ async fn stream_cursor_response(
         sender.send(Ok(rest.take())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
-    Ok(ApiResponse {
-        payload: ResponseBody::Stream(Box::pin(iter(first).chain(rest))).into(),
+    Ok(cursor_response(iter(first).chain(rest)))
+}
+
+fn cursor_response(chunks: impl Stream<Item = CursorChunk> + Send + 'static) -> ApiResponse {
+    ApiResponse {
+        payload: ResponseBody::Stream(Box::pin(chunks)).into(),
         ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
-    })
+    }
 }

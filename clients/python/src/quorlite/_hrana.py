@@ -113,11 +113,6 @@ def parse_step_result(step: Mapping[str, Any]) -> Result:
     return Result(_parse_columns(step["cols"]), deque(map(_parse_row, step["rows"])))
 
 
-def starts_with_baton(response: Response) -> bool:
-    """Returns whether a response from `CURSOR_PATH` starts as it should."""
-    return response.body.startswith(b'{"baton":')
-
-
 def parse_baton(response: Response) -> str:
     """Returns the baton in a response from either endpoint. It is always on the first line."""
     baton: str = json.loads(response.body.partition(b"\n")[0])["baton"]

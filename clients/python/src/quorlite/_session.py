@@ -311,11 +311,6 @@ class Session:
         batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction)
         request = Request(_hrana.CURSOR_PATH, _hrana.encode_cursor(self._baton, batch), prefetch_bytes=PREFETCH_BYTES)
         response = yield from self._send(request, may_begin=begins_transaction)
-        if not _hrana.starts_with_baton(response):
-            # A node drops the first chunks of a streamed result if the query ends before any of them was sent. Only
-            # queries outside a transaction are streamed, and those can be repeated.
-            response.close()
-            return _hrana.parse_step_result((yield from self._run_batch(steps, may_commit=False))[-1])
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
             self._state = _State.OPEN

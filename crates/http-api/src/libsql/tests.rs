@@ -264,6 +264,18 @@ async fn cursor_responds_with_json_lines() {
 }
 
 #[tokio::test]
+async fn cursor_keeps_the_chunks_of_a_batch_that_finishes_at_once() {
+    let server = TestServer::start_leader().await;
+    let body = json!({ "batch": { "steps": [batch_step("SELECT zeroblob(100000)", Value::Null)] } }).to_string();
+    // A query runs without yielding only after it has proved to be fast.
+    for _ in 0..50 {
+        let response = server.post("/v3/cursor", &body).await;
+        assert!(response.body.starts_with("{\"baton\":"), "{:.100}", response.body);
+        assert_eq!(response.body.lines().count(), 5);
+    }
+}
+
+#[tokio::test]
 async fn cursor_streams_results_beyond_the_buffer_limit() {
     const ROWS: usize = 70;
     let server = TestServer::start_leader().await;
