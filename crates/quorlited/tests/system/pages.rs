@@ -59,6 +59,7 @@ pages! {
     clustering "docs/operations/clustering.md"
     disaster_recovery "docs/operations/disaster-recovery.md"
     monitoring "docs/operations/monitoring.md"
+    multi_region "docs/operations/multi-region.md"
     point_in_time_recovery "docs/operations/point-in-time-recovery.md"
     read_replicas "docs/operations/read-replicas.md"
     security "docs/operations/security.md"
