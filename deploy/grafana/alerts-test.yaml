@@ -19,6 +19,7 @@ tests:
       - {series: 'quorlite_raft_leader_changes_total{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_panics_total{job="quorlite",instance="n1"}', values: "0x600"}
       - {series: 'quorlite_auto_backup_failing{job="quorlite",instance="n1"}', values: "0x20 1x20 0x600"}
+      - {series: 'quorlite_auto_backup_overdue{job="quorlite",instance="n1"}', values: "0x30 1x10 0x600"}
       - {series: 'quorlite_archive_age_seconds{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_users_file_invalid{job="quorlite",instance="n1"}', values: "0x600"}
       - {series: 'quorlite_certificate_expiry_timestamp_seconds{job="quorlite",instance="n1",port="raft"}', values: "700000x600"}
@@ -47,6 +48,7 @@ tests:
       - {series: 'quorlite_http_events_total{job="quorlite",instance="n1",event="queued_executions_failed"}', values: "0+1x600"}
       - {series: 'quorlite_panics_total{job="quorlite",instance="n1"}', values: "0+1x600"}
       - {series: 'quorlite_auto_backup_failing{job="quorlite",instance="n1"}', values: "1x600"}
+      - {series: 'quorlite_auto_backup_overdue{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_archive_age_seconds{job="quorlite",instance="n1"}', values: "61x600"}
       - {series: 'quorlite_users_file_invalid{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_certificate_expiry_timestamp_seconds{job="quorlite",instance="n1",port="raft"}', values: "600000x600"}
@@ -69,6 +71,7 @@ tests:
           - {labels: '{alertname="QuorliteQueuedWritesLost"}', value: 1}
           - {labels: '{alertname="QuorlitePanic"}', value: 1}
           - {labels: '{alertname="QuorliteBackupFailing"}', value: 1}
+          - {labels: '{alertname="QuorliteBackupOverdue"}', value: 1}
           - {labels: '{alertname="QuorliteLogArchiveLagging"}', value: 1}
           - {labels: '{alertname="QuorliteUsersFileInvalid"}', value: 1}
           - {labels: '{alertname="QuorliteCertificateExpiring"}', value: 1}

@@ -137,6 +137,15 @@ groups:
           description: Run `quorlited backup check` with the -auto-backup configuration file on that machine to find the cause.
           runbook: docs/operations/backup-and-restore.md
 
+      - alert: QuorliteBackupOverdue
+        expr: max by (job) (quorlite_auto_backup_overdue) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Changes in {{ $labels.job }} have gone without a backup for two intervals
+          description: Check last_error and uploaded_bytes in /status?key=auto_backups on the leader.
+          runbook: docs/operations/backup-and-restore.md
+
       - alert: QuorliteLogArchiveLagging
         expr: quorlite_archive_age_seconds > 60
         for: 2m

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use crate::config::{self, BucketAccess, GoogleCredentials};
 use crate::storage::{
     BackupMetadata, CONNECT_TIMEOUT, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, PART_BYTES_MIN,
-    REQUEST_RETRIES_MAX, REVISION_METADATA_KEY, invalid_config_message, with_default_scheme,
+    REQUEST_RETRIES_MAX, REVISION_METADATA_KEY, StoredBackup, invalid_config_message, with_default_scheme,
 };
 use crate::{StorageError, root_cause};
 
@@ -122,18 +122,23 @@ impl GoogleBucket {
         }
     }
 
-    pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
+    pub async fn read_metadata(&self, path: &str) -> Result<StoredBackup, StorageError> {
         let response = self.send(Method::GET, &self.object_url(path, "")).await?;
-        let metadata = &parse_json(response).await?["metadata"];
+        let object = parse_json(response).await?;
+        let updated = chrono::DateTime::parse_from_rfc3339(object["updated"].as_str().unwrap_or_default());
+        // Without a time, the next backup is due immediately.
+        let time = updated.map_or(std::time::UNIX_EPOCH, Into::into);
+        let metadata = &object["metadata"];
         let index = metadata[INDEX_METADATA_KEY]
             .as_str()
             .and_then(|index| index.parse().ok());
-        Ok(BackupMetadata {
+        let metadata = BackupMetadata {
             index: index.ok_or_else(|| {
                 StorageError::from_message(format!("metadata key {INDEX_METADATA_KEY} is missing from {path}"))
             })?,
             revision: metadata[REVISION_METADATA_KEY].as_str().unwrap_or_default().to_owned(),
-        })
+        };
+        Ok(StoredBackup { metadata, time })
     }
 
     pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {

@@ -15,7 +15,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
@@ -93,6 +93,14 @@ pub(crate) struct BackupMetadata {
     /// A tag that identifies the backup's content; see [`Destination::revision_tag`]. Empty if Quorlite did not create
     /// the backup.
     pub revision: String,
+}
+
+/// A backup at the destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StoredBackup {
+    pub metadata: BackupMetadata,
+    /// When the backup was stored, according to the [`ClockSource`] of the destination.
+    pub time: SystemTime,
 }
 
 /// An object to upload.
@@ -221,7 +229,7 @@ impl Destination {
     }
 
     /// Reads the metadata of the backup called `name`.
-    pub async fn read_metadata(&self, name: &str) -> Result<BackupMetadata, Error> {
+    pub async fn read_metadata(&self, name: &str) -> Result<StoredBackup, Error> {
         let path = self.object_path(name);
         let metadata = match &self.storage {
             Storage::Object(bucket) => bucket.read_metadata(&path).await,
@@ -549,28 +557,29 @@ impl ObjectBucket {
         Ok(page.try_collect().await?)
     }
 
-    pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
+    pub async fn read_metadata(&self, path: &str) -> Result<StoredBackup, StorageError> {
         let options = GetOptions {
             head: true,
             ..GetOptions::default()
         };
-        let attributes = self
+        let object = self
             .store
             .current()
             .get_opts(&ObjectPath::parse(path)?, options)
-            .await?
-            .attributes;
+            .await?;
+        let (attributes, time) = (object.attributes, object.meta.last_modified.into());
         let value = |key: &'static str| attributes.get(&Attribute::Metadata(key.into()));
         let [index_key, revision] = self.metadata_keys;
         let index = value(index_key).and_then(|index| index.parse().ok());
-        Ok(BackupMetadata {
+        let metadata = BackupMetadata {
             index: index.ok_or_else(|| {
                 StorageError::from_message(format!(
                     "metadata key {index_key} is missing or does not contain a log index"
                 ))
             })?,
             revision: value(revision).map(|revision| revision.to_string()).unwrap_or_default(),
-        })
+        };
+        Ok(StoredBackup { metadata, time })
     }
 
     pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
@@ -751,15 +760,16 @@ impl Directory {
     }
 
     /// Reads the metadata of the latest backup. Fails if the backup file no longer exists.
-    pub fn read_metadata(&self) -> Result<BackupMetadata, Error> {
+    pub fn read_metadata(&self) -> Result<StoredBackup, Error> {
         let path = self.dir.join(METADATA_FILE);
         let text = fs::read_to_string(&path).map_err(Error::file(format!("read {}", path.display())))?;
         let metadata: Value = serde_json::from_str(&text).unwrap_or_default();
         let field = |name: &str| metadata[name].as_str().unwrap_or_default().to_owned();
         let latest = field("name");
-        fs::metadata(&latest).map_err(Error::file(format!("find the latest backup file {latest}")))?;
+        let modified = fs::metadata(&latest).and_then(|file| file.modified());
+        let time = modified.map_err(Error::file(format!("find the latest backup file {latest}")))?;
         let index = field("id").parse();
-        Ok(BackupMetadata {
+        let metadata = BackupMetadata {
             index: index.map_err(|_| {
                 Error::Invalid(format!(
                     "{} does not contain a valid log index in its \"id\" field",
@@ -767,7 +777,8 @@ impl Directory {
                 ))
             })?,
             revision: field("revision"),
-        })
+        };
+        Ok(StoredBackup { metadata, time })
     }
 
     /// Writes the object to a temporary file, fsyncs it and renames it to `name`. For a backup, also replaces the

@@ -1,4 +1,7 @@
-//! Takes automatic backups on the leader at a fixed interval, and deletes expired backups.
+//! Takes automatic backups on the leader, and deletes expired backups.
+//!
+//! A new leader reads the time of the latest backup from the destination, and continues its [`schedule`]. Followers
+//! poll the destination, so that every node can report the backup status.
 //!
 //! Each backup is stored with a revision, which identifies its content and its cluster. After a failover, for example,
 //! the new leader skips the upload if the stored backup already has the current revision (counted in
@@ -7,6 +10,8 @@
 //!
 //! While the database is known to be corrupt, the earlier backups may be the only intact copies. Each backup then gets
 //! a new name that restores and the retention policy ignore, and no backup is replaced or deleted.
+
+mod schedule;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,18 +29,28 @@ use service::transfer::BackupStream;
 use service::{ResponseBody, Service, TruncatedBody};
 use store::node::backup::Revision;
 use tokio::sync::watch;
-use tokio::time::{Instant as TokioInstant, MissedTickBehavior};
-use tracing::{info, warn};
+use tokio::time::Instant as TokioInstant;
+use tracing::{debug, info, warn};
 
 use crate::Error;
 use crate::config::AutoBackup;
-use crate::storage::{BackupMetadata, ListedObject, ObjectUpload};
+use crate::storage::{BackupMetadata, ListedObject, ObjectUpload, StoredBackup};
+use crate::uploader::schedule::Schedule;
 
 #[cfg(test)]
 mod tests {
     mod retention;
+    mod schedule;
     mod uploader;
 }
+
+/// Maximum time until the uploader notices that this node has gained or lost leadership.
+const ROLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The backup status is refreshed twice per backup interval, within these limits. On a follower, each refresh sends a
+/// request to the destination.
+const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(250);
+const REFRESH_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of attempts to start copying the database.
 const COPY_ATTEMPTS_MAX: usize = 10;
@@ -67,6 +82,9 @@ pub struct Uploader {
     config: AutoBackup,
     service: Service,
     last: Option<LastUpload>,
+    schedule: Schedule,
+    /// When the next backup is due, and the term for which that time was computed. `None` on a follower.
+    due: Option<(TokioInstant, u64)>,
     /// When this leader last found that the latest stored backup came from another cluster, even though this leader had
     /// already uploaded a backup in the same term.
     foreign_backup_seen: Option<Instant>,
@@ -92,19 +110,23 @@ enum BackupKind {
 }
 
 impl Uploader {
-    /// Creates an uploader for the database of `service`.
-    pub fn new(config: AutoBackup, service: Service) -> Self {
+    /// Creates an uploader for the database of `service`. The first backup is scheduled from `formed_at`, the time at
+    /// which the cluster was formed.
+    pub fn new(config: AutoBackup, service: Service, formed_at: SystemTime) -> Self {
         let previous = service.auto_backup().current_state();
         // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
         service.auto_backup().set_initial_state(BackupStatus {
             destination: config.destination.describe(),
             interval: config.interval,
             last: previous.as_ref().and_then(|status| status.last),
+            changed_since: previous.as_ref().and_then(|status| status.changed_since),
             uploaded_bytes: None,
             error: previous.as_ref().map(|_| PANIC_MESSAGE.to_owned()),
             archive: previous.and_then(|status| status.archive),
         });
         Self {
+            schedule: Schedule::new(config.interval, formed_at),
+            due: None,
             config,
             service,
             last: None,
@@ -117,13 +139,13 @@ impl Uploader {
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
         let (interval, destination) = (self.config.interval, self.config.destination.describe());
         info!(%destination, interval = duration::format_duration(interval), "automatic backups enabled");
-        let mut ticks = tokio::time::interval_at(TokioInstant::now() + interval, interval);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            tokio::select! {
-                _ = ticks.tick() => {}
+            let term = tokio::select! {
+                biased;
                 _ = stop.changed() => return,
-            }
+                term = self.wait_until_due() => term,
+            };
+            let (started, previous) = (TokioInstant::now(), self.schedule.latest.clone());
             match self.back_up_if_changed(&stop).await {
                 Ok(()) => self.update_status(|status| {
                     status.error = self
@@ -132,12 +154,100 @@ impl Uploader {
                 }),
                 Err(Error::Stopped) => return,
                 Err(error) => {
-                    warn!(%error, %destination, "automatic backup failed; retrying at the next interval");
+                    warn!(%error, %destination, "automatic backup failed; retrying later");
                     self.update_status(|status| status.error = Some(error.to_string()));
                 }
             }
             self.update_status(|status| status.uploaded_bytes = None);
+            let delay = match self.schedule.latest == previous {
+                true => self.schedule.retry_delay(),
+                false => interval,
+            };
+            self.due = Some((started + delay, term));
         }
+    }
+
+    /// Keeps the backup status up to date until this node is the leader and a backup is due. Returns the leader's term.
+    async fn wait_until_due(&mut self) -> u64 {
+        let refresh_interval = (self.config.interval / 2).clamp(REFRESH_INTERVAL_MIN, REFRESH_INTERVAL_MAX);
+        let mut refresh_at = TokioInstant::now();
+        loop {
+            let leader_term = self.find_leader_term();
+            let has_role_changed = leader_term != self.due.map(|(_, term)| term);
+            if (has_role_changed || TokioInstant::now() >= refresh_at) && self.refresh_status(leader_term).await {
+                refresh_at = TokioInstant::now() + refresh_interval;
+            }
+            let mut delay = ROLE_POLL_INTERVAL.min(self.config.interval);
+            if let Some((due, term)) = self.due.filter(|(_, term)| Some(*term) == leader_term) {
+                delay = delay.min(due.saturating_duration_since(TokioInstant::now()));
+                if delay.is_zero() {
+                    return term;
+                }
+            }
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    /// Returns the current term if this node is the leader and has applied the entries of all earlier terms. Until
+    /// then, its database may be older than the stored backup.
+    fn find_leader_term(&self) -> Option<u64> {
+        let status = self.service.is_leader().then(|| self.service.status().ok())??;
+        let (_, applied_term) = status.applied;
+        (applied_term == status.term).then_some(status.term)
+    }
+
+    /// Updates the schedule and the shared status. Returns false if this node cannot do so yet, e.g. because it has not
+    /// joined a cluster.
+    async fn refresh_status(&mut self, leader_term: Option<u64>) -> bool {
+        let revision = self.service.revision().await;
+        let Some(revision) = revision.ok().filter(|revision| revision.index > 0) else {
+            return false;
+        };
+        // A leader takes all backups of its term, so it reads the destination only once.
+        let mut is_known = true;
+        if leader_term.is_none() || leader_term != self.due.map(|(_, term)| term) {
+            is_known = self.load_latest_backup(&revision).await;
+            let due = TokioInstant::now() + self.schedule.time_until_due(SystemTime::now());
+            self.due = leader_term.map(|term| (due, term));
+        }
+        let tag = self.config.destination.revision_tag(&revision);
+        let changed_since = self.schedule.observe_revision(&revision, &tag, SystemTime::now());
+        // A directory may be local to each machine, in which case a follower does not see the leader's backups.
+        let sees_all_backups = is_known && self.config.destination.clock_source() == ClockSource::Bucket;
+        self.update_status(|status| {
+            status.changed_since = changed_since.filter(|_| leader_term.is_some() || sees_all_backups);
+            if !self.service.is_leader() {
+                status.error = None;
+            }
+        });
+        true
+    }
+
+    /// Reads this cluster's latest backup from the destination into the schedule and the shared status. Returns false
+    /// if the destination cannot be read.
+    async fn load_latest_backup(&mut self, revision: &Revision) -> bool {
+        let latest = match self.read_latest_metadata().await {
+            Ok(latest) => Some(latest).filter(|latest| revision.is_same_cluster(&latest.metadata.revision)),
+            Err(error) if error.is_not_found() => None,
+            Err(error) => {
+                // The leader reports the error when it attempts the next backup.
+                debug!(%error, "could not read the metadata of the latest backup");
+                return false;
+            }
+        };
+        self.update_status(|status| {
+            // Only the node that took a backup knows its duration.
+            let own = |index| status.last.filter(|last| last.index == index);
+            status.last = latest.as_ref().map(|latest| {
+                own(latest.metadata.index).unwrap_or(CompletedBackup {
+                    time: latest.time,
+                    duration: Duration::ZERO,
+                    index: latest.metadata.index,
+                })
+            });
+        });
+        self.schedule.latest = latest;
+        true
     }
 
     fn update_status(&self, change: impl FnOnce(&mut BackupStatus)) {
@@ -210,6 +320,12 @@ impl Uploader {
         match &uploaded {
             Ok((_, revision)) => {
                 increment(&uploader.num_uploads_ok);
+                let metadata = BackupMetadata {
+                    index: revision.index,
+                    revision: self.config.destination.revision_tag(revision),
+                };
+                let time = SystemTime::now();
+                self.schedule.latest = Some(StoredBackup { metadata, time });
                 let revision = revision.clone();
                 self.last = Some(LastUpload { revision, term, kind });
             }
@@ -224,7 +340,7 @@ impl Uploader {
     /// term, in which case a failed read is neither counted nor logged.
     async fn find_existing_backup(&self, uploaded_in_term: bool) -> Option<BackupMetadata> {
         let error = match self.read_latest_metadata().await {
-            Ok(metadata) => return Some(metadata),
+            Ok(stored) => return Some(stored.metadata),
             Err(error) => error,
         };
         if !uploaded_in_term {
@@ -268,7 +384,7 @@ impl Uploader {
     }
 
     /// Reads the metadata of the most recently stored backup.
-    async fn read_latest_metadata(&self) -> Result<BackupMetadata, Error> {
+    async fn read_latest_metadata(&self) -> Result<StoredBackup, Error> {
         let (destination, name) = (&self.config.destination, self.config.destination.name());
         if !self.config.is_timestamped {
             return destination.read_metadata(name).await;
@@ -419,7 +535,7 @@ impl Uploader {
             }
             // A backup without a revision is assumed to have been taken by rqlite before this cluster was migrated to
             // Quorlite, so it is treated as one of this cluster's backups.
-            let is_foreign = |metadata: BackupMetadata| {
+            let is_foreign = |StoredBackup { metadata, .. }| {
                 !metadata.revision.is_empty() && !revision.is_same_cluster(&metadata.revision)
             };
             if destination.read_metadata(&name).await.is_ok_and(is_foreign) {

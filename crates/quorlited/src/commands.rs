@@ -3,7 +3,7 @@
 pub mod cert;
 mod check;
 pub mod recover;
-mod restore;
+pub(crate) mod restore;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

@@ -54,6 +54,7 @@ use tokio::time::error::Elapsed;
 use tracing::{info, warn};
 
 use crate::commands::recover;
+use crate::commands::restore::IDENTITY_FILE;
 use crate::config::{Config, HttpConfig};
 use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
@@ -158,7 +159,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         random,
         is_voter: config.store.voter,
     };
-    let backups = backups.start(&node, &service);
+    let backups = backups.start(dir, &node, &service);
     let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
     let running = RunningServer {
         backups,
@@ -790,8 +791,8 @@ impl BackupConfigs {
         self.backup.as_ref().map_or(0, AutoBackup::retained_log_bytes)
     }
 
-    /// Starts the backup and log archiving tasks.
-    fn start(self, node: &Node, service: &Service) -> RunningBackups {
+    /// Starts the backup and log archiving tasks. `dir` is the data directory.
+    fn start(self, dir: &Path, node: &Node, service: &Service) -> RunningBackups {
         let Some(config) = self.backup else {
             return RunningBackups::default();
         };
@@ -802,9 +803,13 @@ impl BackupConfigs {
                 Archiver::new(&config, delay, node.clone(), service.clone()).run(stop)
             })
         });
+        // The cluster does not record when it was formed. The identity file is written when a node first starts, so a
+        // node that joined later can delay the cluster's first backup, but by five minutes at most.
+        let identity = std::fs::metadata(dir.join(IDENTITY_FILE)).and_then(|file| file.modified());
+        let formed_at = identity.unwrap_or_else(|_| std::time::SystemTime::now());
         let service = service.clone();
         let uploader = BackgroundTask::start("automatic backups", move |stop| {
-            Uploader::new(config.clone(), service.clone()).run(stop)
+            Uploader::new(config.clone(), service.clone(), formed_at).run(stop)
         });
         RunningBackups {
             uploader: Some(uploader),

@@ -436,14 +436,25 @@ pub struct AutoBackupState {
     pub destination: String,
     /// Interval between checks for new changes.
     pub interval: Duration,
-    /// The last backup taken by this process.
+    /// The cluster's latest backup.
     pub last: Option<CompletedBackup>,
+    /// The earliest time at which a change that is not in the latest backup can have been made. `None` if this node
+    /// knows of no such change.
+    pub changed_since: Option<SystemTime>,
     /// Bytes uploaded so far for the backup in progress, or `None` if no upload is in progress.
     pub uploaded_bytes: Option<u64>,
     /// The error from the last attempt, if it failed.
     pub error: Option<String>,
     /// The log archive's status, while this node is the leader and archiving is enabled.
     pub archive: Option<LogArchiveStatus>,
+}
+
+impl AutoBackupState {
+    /// Returns whether a change has gone without a backup for two intervals.
+    pub fn is_overdue(&self, now: SystemTime) -> bool {
+        let age = self.changed_since.and_then(|since| now.duration_since(since).ok());
+        age.is_some_and(|age| age / 2 > self.interval)
+    }
 }
 
 /// The status of the leader's log archive.
@@ -462,7 +473,7 @@ pub struct LogArchiveStatus {
 pub struct CompletedBackup {
     /// When the backup completed.
     pub time: SystemTime,
-    /// How long the backup took.
+    /// How long the backup took, or zero if another process took it.
     pub duration: Duration,
     /// Index of the last entry included in the backup.
     pub index: u64,

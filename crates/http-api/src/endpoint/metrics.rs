@@ -246,7 +246,7 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
     let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     page.write_gauge(
         "quorlite_auto_backup_last_time_seconds",
-        "Unix time of the last automatic backup completed by this process, or 0 if none.",
+        "Unix time of the cluster's latest automatic backup, or 0 if none.",
         backups.last.map_or(0.0, |last| unix_time(last).as_secs_f64()),
     );
     page.write_gauge(
@@ -258,6 +258,11 @@ fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
         "quorlite_auto_backup_failing",
         "1 if the last automatic backup attempt failed.",
         u8::from(backups.error.is_some()),
+    );
+    page.write_gauge(
+        "quorlite_auto_backup_overdue",
+        "1 if a change has gone without an automatic backup for two intervals.",
+        u8::from(backups.is_overdue(SystemTime::now())),
     );
     if let Some(archive) = &backups.archive {
         write_archive_metrics(page, archive);

@@ -159,6 +159,9 @@ fn auto_backups_section(backups: &AutoBackupState) -> Value {
         "last_upload_duration": duration::format_duration(last.map_or(Duration::ZERO, |last| last.duration)),
         "last_index": last.map_or(0, |last| last.index).to_string(),
     });
+    if backups.is_overdue(SystemTime::now()) {
+        section["overdue"] = json!(true);
+    }
     if let Some(bytes) = backups.uploaded_bytes {
         section["uploaded_bytes"] = json!(bytes);
     }

@@ -43,6 +43,8 @@ struct NodeStatus {
     quarantine_reason: String,
     /// The corruption that the node's latest verification found, or empty if it found none.
     corruption: String,
+    /// Whether a change has gone without an automatic backup for two intervals.
+    is_backup_overdue: bool,
     /// The stalls that the node observes, on itself or on other nodes.
     stalls: Vec<Stall>,
     /// Offset of the node's clock from the local clock. The offset is positive if the node's clock is ahead.
@@ -182,6 +184,10 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
             .clone_into(&mut node.quarantine_reason);
     }
     (divergence["corruption"].as_str().unwrap_or_default()).clone_into(&mut node.corruption);
+    if node.is_leader {
+        let url = format!("{}/status?key=auto_backups", node.url);
+        node.is_backup_overdue = client.fetch(&OutgoingRequest::get(&url))?.json()?["overdue"] == true;
+    }
     let url = format!("{}/readyz", node.url);
     node.is_ready = client.send(&OutgoingRequest::get(&url))?.status() == StatusCode::OK;
     Ok(())
@@ -267,6 +273,13 @@ fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
                  or network is slow."
             ));
         }
+    }
+    if nodes.iter().any(|node| node.is_backup_overdue) {
+        found.push(
+            "Changes have gone without an automatic backup for two intervals. Run `.status auto_backups` on the \
+             leader to see the last error."
+                .to_owned(),
+        );
     }
     found.extend(describe_stalls(nodes));
     found.extend(nodes.iter().filter_map(check_disk_space));

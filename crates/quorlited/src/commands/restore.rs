@@ -37,7 +37,7 @@ const STAGING_DIR: &str = "restoring";
 /// The name of the node's identity file, which is the last file to be moved into the data directory. A node does not
 /// start if its directory contains data but no identity file, so an interrupted restore cannot be mistaken for a
 /// complete one.
-const IDENTITY_FILE: &str = "identity";
+pub(crate) const IDENTITY_FILE: &str = "identity";
 
 /// Minimum time between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);

@@ -217,3 +217,30 @@ async fn follower_is_ready_only_after_the_restore() {
     let rows = follower.get("/db/query?level=none&q=SELECT+a+FROM+t").await.body;
     assert!(rows.contains("[[250]]"), "{rows}");
 }
+
+#[tokio::test]
+async fn every_node_reports_the_latest_backup_and_whether_the_next_is_overdue() {
+    let (temp_dir, _) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms","#);
+    let cluster = TestCluster::form_with(&["-auto-backup", path.to_str().unwrap()]).await;
+    cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE t(v)"]"#)
+        .await;
+    for node in &cluster.nodes {
+        node.wait_for("/status?key=auto_backups", |response| {
+            response.json()["last_index"] != "0" && response.json()["overdue"].is_null()
+        })
+        .await;
+    }
+    bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    cluster.nodes[0]
+        .post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#)
+        .await;
+    for node in &cluster.nodes {
+        node.wait_for("/metrics", |response| {
+            response.body.contains("\nquorlite_auto_backup_overdue 1")
+        })
+        .await;
+    }
+}

@@ -159,7 +159,7 @@ async fn backup_and_metadata_round_trip() {
     assert_eq!(object.bytes, b"one two");
     let id = ("x-amz-meta-x-rqlite-auto-backup-id".to_owned(), "42".to_owned());
     assert!(object.metadata.contains(&id), "{:?}", object.metadata);
-    let metadata = bucket.read_metadata("main.sqlite").await.unwrap();
+    let metadata = bucket.read_metadata("main.sqlite").await.unwrap().metadata;
     assert_eq!((metadata.index, metadata.revision.as_str()), (42, "r"));
     let read: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
     assert_eq!(read.concat(), b"one two");
@@ -191,7 +191,7 @@ async fn google_backups_of_any_size_round_trip_with_metadata() {
     let metadata = server.object("db/main.sqlite").unwrap().metadata;
     let id = ("rqlite-auto-backup-id".to_owned(), "42".to_owned());
     assert!(metadata.contains(&id), "{metadata:?}");
-    let backup_metadata = bucket.read_metadata("main.sqlite").await.unwrap();
+    let backup_metadata = bucket.read_metadata("main.sqlite").await.unwrap().metadata;
     assert_eq!((backup_metadata.index, backup_metadata.revision.as_str()), (42, "r"));
     assert_paginated_listing(&server, &bucket).await;
     ["1.gz", "2.gz", "3.gz"]

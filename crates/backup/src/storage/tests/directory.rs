@@ -54,10 +54,10 @@ async fn backup_atomically_replaces_the_previous_backup() {
     assert_eq!((&metadata["id"], &metadata["name"]), (&json!("1"), &json!(path)));
     assert!(metadata["timestamp"].as_i64().unwrap() > 1_600_000_000_000);
 
-    let backup_metadata = directory.read_metadata().unwrap();
+    let backup_metadata = directory.read_metadata().unwrap().metadata;
     assert_eq!((backup_metadata.index, backup_metadata.revision.as_str()), (1, "r1"));
     directory.put("other.sqlite", make_upload(3, two())).await.unwrap();
-    assert_eq!(directory.read_metadata().unwrap().index, 3);
+    assert_eq!(directory.read_metadata().unwrap().metadata.index, 3);
     directory.remove("other.sqlite").unwrap();
     assert!(
         directory.read_metadata().unwrap_err().is_not_found(),

@@ -1,6 +1,6 @@
 //! Tests automatic backups from a real node to a test bucket with fault injection.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use futures_util::{StreamExt, stream};
@@ -34,13 +34,21 @@ impl Fixture {
     }
 
     fn start_uploader(&self, fields: &str) -> StoppableTask {
+        self.start_uploader_with(&format!(r#""interval": "10ms", {fields}"#), SystemTime::now())
+    }
+
+    fn start_uploader_with(&self, fields: &str, formed_at: SystemTime) -> StoppableTask {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = format!(
-            r#"{{"type": "s3", "interval": "10ms", {fields} "sub": {}}}"#,
+            r#"{{"type": "s3", {fields} "sub": {}}}"#,
             self.bucket.s3_sub_config("db/main.sqlite")
         );
         std::fs::write(file.path(), text).unwrap();
-        let uploader = Uploader::new(AutoBackup::read(file.path()).unwrap(), self.node.service.clone());
+        let uploader = Uploader::new(
+            AutoBackup::read(file.path()).unwrap(),
+            self.node.service.clone(),
+            formed_at,
+        );
         StoppableTask::start(|stop| uploader.run(stop))
     }
 
@@ -359,4 +367,31 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
         assert!(corrupt.iter().all(|backup| read_bucket().contains(backup)));
         running.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_does_not_postpone_a_backup_and_an_overdue_backup_is_reported() {
+    let fixture = Fixture::new().await;
+    let status = || fixture.node.service.auto_backup().current_state().unwrap();
+    let daily = r#""interval": "24h","#;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader_with(daily, SystemTime::now() - Duration::from_secs(300));
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    running.stop().await;
+
+    // The test bucket reports that every object was stored in 2024, so each new uploader finds an old backup.
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    let running = fixture.start_uploader_with(daily, SystemTime::now());
+    fixture
+        .wait_until(|| fixture.read_counter("num_uploads_fail") == 1)
+        .await;
+    assert!(status().is_overdue(SystemTime::now()));
+    running.stop().await;
+
+    fixture.bucket.fail_uploads(None, 0);
+    let running = fixture.start_uploader_with(daily, SystemTime::now());
+    fixture.wait_until(|| !status().is_overdue(SystemTime::now())).await;
+    assert_eq!(fixture.read_counter("num_uploads_ok"), 2);
+    running.stop().await;
 }

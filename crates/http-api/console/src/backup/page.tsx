@@ -17,12 +17,11 @@ interface AutoBackups {
   last_upload_time?: string;
   last_index?: string;
   last_error?: string;
+  /** Whether a change has gone without a backup for two intervals. */
+  overdue?: boolean;
   /** Present on the leader if log archiving is enabled. */
   archive?: { recoverable_until: string | null; last_error: string | null };
 }
-
-/** A backup is overdue when it is older than this many upload intervals. */
-const OVERDUE_INTERVALS = 3;
 
 interface BackupSummary {
   level: "" | "warn";
@@ -50,9 +49,8 @@ function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
   if (!(uploadedAt > 0)) return { level: isLeader.value ? "warn" : "", title: isLeader.value ? "No backup has been taken yet." : "Backups are taken by the leader.", text: schedule };
   const age = (Date.now() - uploadedAt) / 1000;
   const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
-  const isOverdue = newEntries > 0 && age > parseDurationSeconds(interval) * OVERDUE_INTERVALS;
   const written = newEntries > 0 ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.` : "Nothing has been written since the last backup.";
-  return { level: isOverdue ? "warn" : "", title: `Backed up ${formatDuration(age)} ago.`, text: `${schedule} ${written}` };
+  return { level: auto.overdue ? "warn" : "", title: `Backed up ${formatDuration(age)} ago.`, text: `${schedule} ${written}` };
 }
 
 type Format = "file" | "vacuum" | "delete" | "sql";

@@ -33,6 +33,10 @@ fn each_problem_is_reported_with_a_fix() {
     };
     for (text, expected) in [
         (
+            change(|node| node.is_backup_overdue = true),
+            "without an automatic backup",
+        ),
+        (
             change(|node| node.error = Some("refused".to_owned())),
             "Node 3 is unreachable: refused.",
         ),

@@ -65,7 +65,11 @@ impl Fixture {
         let archiver = Archiver::new(&config, delay, self.node.node.clone(), self.node.service.clone());
         // The uploader is created only for its side effect: it initializes the shared backup status, which the archiver
         // also updates.
-        drop(Uploader::new(config, self.node.service.clone()));
+        drop(Uploader::new(
+            config,
+            self.node.service.clone(),
+            std::time::SystemTime::now(),
+        ));
         archiver
     }
 
